@@ -31,6 +31,7 @@ pub(crate) struct BrokerSockets {
 /// A port that accepts connections. The order of the fields matters: when `_open` is dropped, the port can be bound again.
 struct ListeningSocket {
     listener: TcpListener,
+    /// Never sends. Its drop disconnects the receiver that [`SocketServer::wait_ports_closed`] waits on.
     _open: Sender<()>,
 }
 
@@ -54,40 +55,44 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
     let is_secured = endpoint.as_ref().is_some_and(|endpoint| endpoint.listener.is_secured());
     loop {
         service.read_gate.wait_open().await;
-        match port.listener.accept().await {
-            Ok((stream, peer)) => {
-                let Some(permit) = service.host.connection_limit.try_acquire(is_secured) else {
-                    let reason = "too many connections for the files that may be open (ulimit -n)".to_owned();
-                    service.host.emit(HostHistoryEvent::ClientRefused { peer, reason });
-                    if let Some(text) = service.host.connection_limit.take_rejection_warning() {
-                        service.host.emit(HostHistoryEvent::Warning { text });
-                    }
-                    continue;
-                };
-                if let Some(delay) = service.connection_limiter.record_connection(service.host.clock.now(), peer.ip()) {
-                    tokio::spawn(async move {
-                        tokio::time::sleep(delay).await;
-                        drop((stream, permit));
-                    });
-                    continue;
-                }
-                // Small responses must not wait for larger ones.
-                drop(stream.set_nodelay(true));
-                // This detects a client whose machine is gone, also while it waits for a response.
-                drop(socket2::SockRef::from(&stream).set_keepalive(true));
-                let id = ConnectionId(service.host.next_unique_id());
-                let link = Arc::clone(&service.link);
-                let requests = Arc::clone(&service.request_metrics);
-                let connection = Arc::new(ClientConnection::new(id, peer, stream, link, requests, endpoint.clone()));
-                let serving = serve_connection(Arc::clone(&service), connection);
-                tokio::spawn(async move {
-                    serving.await;
-                    drop(permit);
-                });
-            }
+        let Ok((stream, peer)) = port.listener.accept().await else {
             // An error of one connection, or too many open files.
-            Err(_) => tokio::time::sleep(ACCEPT_BACKOFF).await,
+            tokio::time::sleep(ACCEPT_BACKOFF).await;
+            continue;
+        };
+
+        let Some(permit) = service.host.connection_limit.try_acquire(is_secured) else {
+            let reason = "too many connections for the files that may be open (ulimit -n)".to_owned();
+            service.host.emit(HostHistoryEvent::ClientRefused { peer, reason });
+            if let Some(text) = service.host.connection_limit.take_rejection_warning() {
+                service.host.emit(HostHistoryEvent::Warning { text });
+            }
+            continue;
+        };
+
+        // A connection above the quota of its address is never served: it is held for the delay, and then closed.
+        if let Some(delay) = service.connection_limiter.record_connection(service.host.clock.now(), peer.ip()) {
+            tokio::spawn(async move {
+                tokio::time::sleep(delay).await;
+                drop((stream, permit));
+            });
+            continue;
         }
+
+        // Small responses must not wait for larger ones.
+        drop(stream.set_nodelay(true));
+        // This detects a client whose machine is gone, also while it waits for a response.
+        drop(socket2::SockRef::from(&stream).set_keepalive(true));
+
+        let id = ConnectionId(service.host.next_unique_id());
+        let link = Arc::clone(&service.link);
+        let metrics = Arc::clone(&service.request_metrics);
+        let connection = Arc::new(ClientConnection::new(id, peer, stream, link, metrics, endpoint.clone()));
+        let serving = serve_connection(Arc::clone(&service), connection);
+        tokio::spawn(async move {
+            serving.await;
+            drop(permit);
+        });
     }
 }
 
@@ -95,6 +100,7 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
 mod tests {
     use super::*;
     use crate::client_link::BrokerClientNetworkLink;
+    use crate::connection::CloseMode;
     use crate::flow_control::PERMIT_BYTES;
     use crate::host::LiveHostState;
     use crate::ports::{bind, reserve_port};
@@ -114,7 +120,7 @@ mod tests {
         for _ in 0..100 {
             let port = bind(reserved.address).expect("nobody listens there");
             start_accepting(port, &service, None).expect("it accepts");
-            service.shut_down(true);
+            service.shut_down(CloseMode::Reset);
             service.wait_ports_closed();
         }
     }

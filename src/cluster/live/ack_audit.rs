@@ -69,7 +69,8 @@ impl Supervisor {
     /// What was acknowledged and what of it is lost, after checking for up to `limit`.
     pub(super) fn audit_acked_records(&self, limit: Duration) -> Vec<TopicLedger> {
         let audit = &self.host.ack_audit;
-        let _one = audit.checking.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = audit.checking.lock().unwrap_or_else(PoisonError::into_inner);
+
         let mut deadline = None;
         let mut pass = AckAuditPass::default();
         let image = loop {
@@ -77,28 +78,35 @@ impl Supervisor {
             let image = Arc::clone(self.host.lock_observer().observer.metadata_image());
             // The first snapshots of a large cluster can take longer than the limit.
             let deadline = *deadline.get_or_insert_with(|| Instant::now() + limit);
+
             let requests = audit.lock().next_requests(&mut pass, &image);
             let receivers: Vec<_> =
                 requests.into_iter().filter_map(|(leader, request)| self.send_audit_request(leader, request)).collect();
             let responses =
                 receivers.iter().filter_map(|receiver| receiver.recv_timeout(RESPONSE_TIMEOUT).ok()).collect();
-            if !audit.lock().apply_responses(&mut pass, responses) {
+            let has_more = audit.lock().apply_responses(&mut pass, responses);
+
+            if !has_more {
                 break image;
             }
             if Instant::now() >= deadline {
+                // The pass is incomplete, so the observer's thread has to continue it.
                 audit.has_leader_changed.store(true, Ordering::Relaxed);
                 break image;
             }
         };
+
         let losses = audit.lock().losses(&pass, &image);
         self.host.lock_observer().observer.set_audit_report(losses);
         audit.lock().report(&pass, &image)
     }
 
+    /// Asks a leader to check records. Returns the receiver of its response; `None` if the broker is down.
     fn send_audit_request(&self, leader: BrokerId, request: AckAuditRequest) -> Option<Receiver<AckAuditResponse>> {
         let (reply, receiver) = channel();
         // The caller may have given up.
         let check = move |broker: &Broker, store: &BrokerStore| drop(reply.send(request.check(broker, store)));
+
         let slots = self.lock_brokers();
         slots.get(&leader)?.mailbox.send_control(PriorityMailboxMessage::Inspect(Box::new(check))).then_some(receiver)
     }

@@ -10,7 +10,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 
-/// The response with a listener's addresses; `None`: unchanged.
+/// A copy of the response with the addresses of the listener `via`; `None` if it has no address.
 pub(crate) fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Response> {
     let has_address = match response {
         Response::Metadata(_) | Response::FindCoordinator(_) | Response::DescribeCluster(_) => true,
@@ -25,6 +25,7 @@ pub(crate) fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Opt
     if !has_address {
         return None;
     }
+
     let mut rewritten = response.clone();
     let host = || StrBytes::from_string(via.host.clone());
     let port = |broker: i32| i32::from(via.advertised_port_of(BrokerId(broker)));
@@ -47,15 +48,18 @@ pub(crate) fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Opt
                 found.host = host();
                 found.port = port(found.node_id.0);
             }
-            for one in found.coordinators.iter_mut().filter(|one| one.port > 0) {
-                one.host = host();
-                one.port = port(one.node_id.0);
+            for coordinator in found.coordinators.iter_mut().filter(|coordinator| coordinator.port > 0) {
+                coordinator.host = host();
+                coordinator.port = port(coordinator.node_id.0);
             }
         }
         Response::DescribeQuorum(quorum) => {
             for node in &mut quorum.nodes {
                 let port = via.advertised_port_of(BrokerId(node.node_id.0));
-                node.listeners.iter_mut().for_each(|listener| (listener.host, listener.port) = (host(), port));
+                for listener in &mut node.listeners {
+                    listener.host = host();
+                    listener.port = port;
+                }
             }
         }
         Response::Fetch(reply) => {

@@ -38,6 +38,7 @@ impl LiveCluster {
     pub fn inventory(&self) -> ClusterInventory {
         let supervisor = &self.inner;
         supervisor.audit_acked_records(AUDIT_TIMEOUT);
+
         // Offsets come first: a record is processed before its offset is committed.
         supervisor.refresh_scoped_snapshots(&ClusterReportScope::default());
         let observer = supervisor.host.lock_observer().observer.clone_for_recording();
@@ -69,7 +70,7 @@ impl LiveClusterApi {
         !self.report(&ClusterReportScope { partitions, groups: ReportItemSelection::None }).partitions.is_empty()
     }
 
-    /// Clients wait for a topic that is missing, so their timeout does not have that cause.
+    /// Explains a timeout by the missing topic, if it is missing: clients wait for such a topic instead of failing.
     fn name_missing_topic(&self, topic: &str, error: RecordAccessError) -> RecordAccessError {
         match error {
             RecordAccessError::TimedOut(_) if !self.has_topic(topic) => {
@@ -99,10 +100,12 @@ impl ClusterApi for LiveClusterApi {
         let mut report = if scope.has_bounded_cost() {
             supervisor.host.lock_observer().observer.cluster_report(scope)
         } else {
-            // On a copy: no other thread waits for it.
+            // A long report is built from a copy, so that no other thread waits for the observer's lock.
             let copy = supervisor.host.lock_observer().observer.clone_for_recording();
             copy.cluster_report(scope)
         };
+
+        // The observer knows neither the advertised addresses nor the metrics of the sockets.
         let slots = supervisor.lock_brokers();
         for broker in &mut report.brokers {
             let Some((_, slot)) = slots.iter().find(|(id, _)| id.0 == broker.id) else { continue };
@@ -151,9 +154,10 @@ impl ClusterApi for LiveClusterApi {
             }
             version = history.wait_for_change(version, left);
         };
+
         let mut page = EventPage { events: Vec::new(), has_gap, last_id: after };
-        let mut lines = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
-        lines.encode_each(&self.cluster, &events, |event, json| {
+        let mut encoder = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
+        encoder.encode_each(&self.cluster, &events, |event, json| {
             page.last_id = event.number;
             page.events.extend(json.map(|json| ClusterEventJson { at_ms: event.at.as_millis(), json }));
             true

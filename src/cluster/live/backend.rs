@@ -87,7 +87,8 @@ impl LiveBackend {
     /// Records messages only while they are in view.
     fn set_message_capture(&mut self, is_enabled: bool) {
         let recorder = &self.cluster.inner.host.wire;
-        match (std::mem::replace(&mut self.captures_messages, is_enabled), is_enabled) {
+        let was_enabled = std::mem::replace(&mut self.captures_messages, is_enabled);
+        match (was_enabled, is_enabled) {
             (false, true) => recorder.add_watcher(),
             (true, false) => recorder.remove_watcher(),
             _ => {}
@@ -103,11 +104,13 @@ impl Drop for LiveBackend {
 }
 
 /// Requests the brokers' snapshots regularly and records them, until it is dropped.
-pub(crate) struct ObserverThread(Arc<AtomicBool>);
+pub(crate) struct ObserverThread {
+    is_stopped: Arc<AtomicBool>,
+}
 
 impl Drop for ObserverThread {
     fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
+        self.is_stopped.store(true, Ordering::Relaxed);
     }
 }
 
@@ -117,10 +120,11 @@ impl LiveCluster {
     /// # Errors
     /// If the operating system gives no thread.
     pub(super) fn ensure_observer_thread(&self) -> std::io::Result<Arc<ObserverThread>> {
-        let mut observer = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(observer) = observer.upgrade() {
-            return Ok(observer);
+        let mut current = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(thread) = current.upgrade() {
+            return Ok(thread);
         }
+
         self.inner.host.lock_observer().begin_recording();
         let is_stopped = Arc::new(AtomicBool::new(false));
         let weak = Arc::downgrade(&self.inner);
@@ -131,13 +135,15 @@ impl LiveCluster {
                 let Some(supervisor) = weak.upgrade() else { return };
                 supervisor.refresh_snapshots();
                 supervisor.audit_after_leader_change();
+
                 std::thread::sleep(SNAPSHOT_MIN_INTERVAL);
                 version = supervisor.host.history.wait_for_change(version, SNAPSHOT_INTERVAL);
             }
         })?;
-        let new = Arc::new(ObserverThread(is_stopped));
-        *observer = Arc::downgrade(&new);
-        Ok(new)
+
+        let thread = Arc::new(ObserverThread { is_stopped });
+        *current = Arc::downgrade(&thread);
+        Ok(thread)
     }
 }
 
@@ -146,6 +152,7 @@ impl ConsoleBackend for LiveBackend {
         self.set_message_capture(request.wire.is_some());
         let host = &self.cluster.inner.host;
         let mut view = host.lock_observer().view(request);
+
         if let Some(request) = &request.wire {
             let clock = &host.clock;
             let mut wire = host.wire.view(request, clock.now(), clock.is_paused(), &host.running_brokers());
@@ -154,14 +161,18 @@ impl ConsoleBackend for LiveBackend {
             }
             view.wire = Some(wire);
         }
+
         view.lesson = self.lesson.as_ref().map(|lesson| lesson.take_view());
+
+        // Quitting the console ends the cluster, so its warning also names the other programs that use it.
         let others = match self.cluster.inner.external_clients.load(Ordering::Relaxed) {
             0 => None,
             1 => Some("Another program is connected to the cluster.".to_owned()),
             count => Some(format!("{count} other programs are connected to the cluster.")),
         };
-        let loses: Vec<String> = view.host.quit_loses.take().into_iter().chain(others).collect();
-        view.host.quit_loses = Some(loses.join(" ")).filter(|text| !text.is_empty());
+        let warnings: Vec<String> = view.host.quit_loses.take().into_iter().chain(others).collect();
+        view.host.quit_loses = Some(warnings.join(" ")).filter(|text| !text.is_empty());
+
         Arc::new(view)
     }
 
@@ -197,11 +208,11 @@ impl ConsoleBackend for LiveBackend {
 
     fn inverse_command(&self, line: &str) -> Option<String> {
         let command = parse_line(line).ok()?;
-        let pinned = resolve_selector(command, |selector| {
+        // A selector such as `controller` may mean another broker by the time of the undo.
+        let resolved = resolve_selector(command, |selector| {
             self.cluster.inner.host.lock_observer().observer.resolve_brokers(selector)
-        })
-        .ok()?;
-        pinned.undo_command().map(|undo| undo.to_string())
+        });
+        resolved.ok()?.undo_command().map(|undo| undo.to_string())
     }
 
     fn complete_line(&self, line: &str) -> LineCompletion {
@@ -271,8 +282,9 @@ impl ConsoleBackend for LiveBackend {
 
     fn set_sql_query(&mut self, query: Option<&str>) {
         let cluster = self.cluster.clone();
-        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.host.lock_observer().observer.event_log_json()));
-        self.requests.set_repeating_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
+        let event_log =
+            Arc::new(move |_: Option<&str>| Ok(cluster.inner.host.lock_observer().observer.event_log_json()));
+        self.requests.set_repeating_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, event_log);
     }
 
     fn sql_state(&self) -> Option<SqlQueryState> {

@@ -13,6 +13,9 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
+/// A suggested port is below this many tens, which leaves ports above it for the other brokers.
+const SUGGESTED_PORT_TENS_MAX: u16 = 6_500;
+
 /// Binds every port before a broker starts. Returns the ports that are kept for brokers, too.
 pub(crate) fn bind_all_ports(
     options: &ClusterOptions,
@@ -20,7 +23,7 @@ pub(crate) fn bind_all_ports(
     extra_listeners: &[Arc<ExtraListener>],
 ) -> Result<(Vec<BrokerSockets>, Vec<ports::ReservedPort>), ClusterStartError> {
     let port_count = manifest.brokers().len();
-    let mut listeners = Vec::new();
+    let mut sockets = Vec::new();
     let mut reserved_ports = Vec::new();
     for (index, member) in (0..).zip(manifest.brokers()) {
         let takes_any = port_at(options.first_port, &options.ports, index) == 0;
@@ -29,6 +32,7 @@ pub(crate) fn bind_all_ports(
             address = port.address;
             reserved_ports.push(port);
         }
+
         let bound = match ports::bind(address) {
             // It is the broker's previous port, and no option asks for it.
             Err(error) if error.kind() == io::ErrorKind::AddrInUse && takes_any => {
@@ -37,10 +41,11 @@ pub(crate) fn bind_all_ports(
             bound => bound,
         };
         let first = bound.map_err(|error| bind_error(member.id, address, port_count, error))?;
-        listeners
-            .push(BrokerSockets { first, others: bind_extra_listeners(extra_listeners, options.listen, member.id)? });
+
+        let others = bind_extra_listeners(extra_listeners, options.listen, member.id)?;
+        sockets.push(BrokerSockets { first, others });
     }
-    Ok((listeners, reserved_ports))
+    Ok((sockets, reserved_ports))
 }
 
 /// Binds a broker's ports of the listeners beside the plain one.
@@ -52,6 +57,8 @@ pub(crate) fn bind_extra_listeners(
     extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.for_broker(broker)))).collect()
 }
 
+/// Describes why a broker's port cannot be bound. If it is in use, the error suggests `port_count` consecutive free
+/// ports.
 pub(crate) fn bind_error(
     broker: BrokerId,
     address: SocketAddr,
@@ -61,12 +68,14 @@ pub(crate) fn bind_error(
     if error.kind() != io::ErrorKind::AddrInUse {
         return ClusterStartError::Listen { address, error };
     }
+
     let count = u16::try_from(port_count).unwrap_or(1);
     let is_free = |first: &u16| {
         let range = *first..first.saturating_add(count);
         range.into_iter().all(|port| ports::bind(SocketAddr::new(address.ip(), port)).is_ok())
     };
-    // In steps of ten: easy to remember and to type.
-    let free = (address.port() / 10 + 1..6_500).map(|tens| tens * 10 + 2).find(is_free).unwrap_or(0);
+    // In steps of ten, and with the last digit of 9092: easy to remember and to type.
+    let mut candidates = (address.port() / 10 + 1..SUGGESTED_PORT_TENS_MAX).map(|tens| tens * 10 + 2);
+    let free = candidates.find(is_free).unwrap_or(0);
     ClusterStartError::PortInUse { broker, address, port_count, free }
 }

@@ -7,7 +7,8 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::connection::ClientConnection;
+use crate::clock::NORMAL_SPEED;
+use crate::connection::{ClientConnection, CloseMode};
 use crate::history::{BrokerExitReason, HostHistoryEvent};
 use crate::host::LiveHostState;
 use crate::interceptor::{InterceptedRequest, RequestAction};
@@ -59,6 +60,12 @@ enum StoreCapacity {
     Memory(Option<u64>),
 }
 
+/// The size of a store's disk or memory, and what is left of it.
+struct StoreSpace {
+    total_bytes: u64,
+    usable_bytes: u64,
+}
+
 impl StoreCapacity {
     fn of(location: &StoreLocation) -> StoreCapacity {
         match location {
@@ -67,29 +74,36 @@ impl StoreCapacity {
         }
     }
 
-    /// Adds the total and the usable bytes (KIP-827), which the engine does not know. The disk's reserve is not usable.
-    fn add_to(&self, response: &mut DescribeLogDirsResponse, store: &BrokerStore) {
-        let sizes = match self {
+    /// The total and the usable bytes; `None` if they are unknown. The disk's reserve is not usable.
+    fn space(&self, store: &BrokerStore) -> Option<StoreSpace> {
+        match self {
             StoreCapacity::Disk(directory) => {
-                let usable = store.fault_control().usable_bytes().min();
-                usable
-                    .map(|usable| [files::disk_space(directory).total_bytes, usable])
-                    .filter(|[total, _]| *total < u64::MAX)
+                let usable_bytes = store.fault_control().usable_bytes().min()?;
+                let total_bytes = files::disk_space(directory).total_bytes;
+                (total_bytes < u64::MAX).then_some(StoreSpace { total_bytes, usable_bytes })
             }
             StoreCapacity::Memory(Some(limit)) => {
-                Some([*limit, limit.saturating_sub(store.fault_control().store_size_bytes())])
+                let usable_bytes = limit.saturating_sub(store.fault_control().store_size_bytes());
+                Some(StoreSpace { total_bytes: *limit, usable_bytes })
             }
             #[cfg(target_os = "linux")]
             StoreCapacity::Memory(None) => {
                 let machine = rustix::system::sysinfo();
-                Some([machine.totalram, machine.freeram].map(|units| units.saturating_mul(machine.mem_unit.into())))
+                let [total_bytes, usable_bytes] =
+                    [machine.totalram, machine.freeram].map(|units| units.saturating_mul(machine.mem_unit.into()));
+                Some(StoreSpace { total_bytes, usable_bytes })
             }
             #[cfg(not(target_os = "linux"))]
             StoreCapacity::Memory(None) => None,
-        };
-        let Some(sizes) = sizes else { return };
+        }
+    }
+
+    /// Adds the total and the usable bytes to a response (KIP-827), because the engine does not know them.
+    fn add_to(&self, response: &mut DescribeLogDirsResponse, store: &BrokerStore) {
+        let Some(space) = self.space(store) else { return };
         for dir in &mut response.results {
-            [dir.total_bytes, dir.usable_bytes] = sizes.map(|bytes| i64::try_from(bytes).unwrap_or(i64::MAX));
+            dir.total_bytes = i64::try_from(space.total_bytes).unwrap_or(i64::MAX);
+            dir.usable_bytes = i64::try_from(space.usable_bytes).unwrap_or(i64::MAX);
         }
     }
 }
@@ -147,6 +161,7 @@ pub(crate) fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> Brok
         disk,
         cause,
     } = setup;
+
     let capacity = StoreCapacity::of(&location);
     let store = match open_store(location, options, Arc::clone(&mailbox)) {
         Ok(store) => store,
@@ -157,11 +172,14 @@ pub(crate) fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> Brok
             return BrokerThreadResult { reason, memory: None, seqs, logs: Vec::new() };
         }
     };
+
+    // The faults of a disk outlast a restart of its broker.
     let control = store.fault_control();
     control.set_disk_delay(disk.delay);
     control.set_disk_full(disk.is_full);
     control.set_disk_failing(disk.is_failing);
     status.set_store_fault_control(control);
+
     let mut thread = BrokerThread {
         id: config.broker,
         broker: None,
@@ -186,19 +204,23 @@ pub(crate) fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> Brok
         is_done: false,
         quotas: Arc::default(),
     };
+
+    // A panic, such as a failed assertion of the engine, is a crash of this broker only.
     let outcome = catch_unwind(AssertUnwindSafe(|| {
         if let Err(reason) = thread.recover(config, cause) {
             return reason;
         }
         thread.host.emit_with_cause(HostHistoryEvent::BrokerRunning { broker: thread.id }, cause);
         ready();
+
         let exit = thread.run();
         if matches!(exit, BrokerLoopExit::Requested(BrokerTerminationRequest::Close)) {
             thread.close_broker();
         }
         exit
     }));
-    thread.exit(outcome.unwrap_or_else(|panic| BrokerLoopExit::Crash(panic_message(panic.as_ref()))))
+    let exit = outcome.unwrap_or_else(|panic| BrokerLoopExit::Crash(panic_message(panic.as_ref())));
+    thread.exit(exit)
 }
 
 /// Opens a broker's store, which reports its events to the mailbox. A panic over damaged files is an error.
@@ -228,9 +250,18 @@ struct BrokerQueuedRequest {
     connection: Arc<ClientConnection>,
     header: RequestHeader,
     request: Request,
+    /// The error that the broker has to return for it.
     error: Option<InjectedError>,
 }
 
+/// A request that the broker has accepted, and not answered yet.
+struct InFlightRequest {
+    connection: Arc<ClientConnection>,
+    /// What the response guarantees, for the audit. It has a meaning only for a Produce request.
+    acks: Acks,
+}
+
+/// A running broker, with its store and its clients' requests.
 struct BrokerThread {
     id: BrokerId,
     /// `None` only before it has recovered.
@@ -245,44 +276,51 @@ struct BrokerThread {
     service: Arc<SocketServer>,
     status: Arc<SharedBrokerStatus>,
     skew_ms: Arc<AtomicI64>,
-    /// The requests without a response, each with its `acks` if it is a Produce request.
-    in_flight: HashMap<RequestToken, (Arc<ClientConnection>, Acks)>,
+    in_flight: HashMap<RequestToken, InFlightRequest>,
     /// Requests that the interceptor holds, and later ones of their connections, in order.
     held: Vec<BrokerQueuedRequest>,
     /// Produce requests that wait until the store has capacity, in order.
     blocked_produces: VecDeque<BrokerQueuedRequest>,
+    /// The effects of the current step. The vector is kept to save allocations.
     effects: Vec<Effect>,
     /// What it has written and not acknowledged yet.
     unacked: AckAuditPendingBatches,
     /// What its clients write and read.
     client_counters: ClientTrafficCounters,
-    /// Persisted at once, and reported next.
+    /// The sequence number of a write that was persisted at once, until the broker gets it as its next input.
     persisted: Option<u64>,
     /// Whether the last event reported a full disk.
     is_disk_full: bool,
+    /// Why the store has failed. The loop then ends with a crash.
     failure: Option<String>,
+    /// Whether the controlled shutdown is complete.
     is_done: bool,
     /// The quotas that its port knows.
     quotas: Arc<QuotaImage>,
 }
 
 impl BrokerThread {
+    /// Joins the other brokers, and builds the broker's state from its store.
     fn recover(&mut self, config: BrokerConfig, cause: Option<CausalEventId>) -> Result<(), BrokerLoopExit> {
         self.host.add_broker(self.id, Arc::clone(&self.mailbox));
-        let recovered = Broker::recover_from_store(config, self.broker_and_ctx(cause).1);
+        let (_, cx) = self.broker_and_ctx(cause);
+        let recovered = Broker::recover_from_store(config, cx);
         self.broker = Some(recovered.map_err(|error| BrokerLoopExit::Crash(error.to_string()))?);
+
         self.execute_effects();
         self.report_persisted_writes();
         self.publish_status();
         Ok(())
     }
 
+    /// Handles batches of inputs and the timers, until the broker ends.
     fn run(&mut self) -> BrokerLoopExit {
         let mut items = Vec::new();
-        let mut inputs_first = false;
+        let mut is_timer_deferred = false;
         loop {
             let wake = self.broker().next_wake();
             self.mailbox.receive(&mut items, wake.map(|wake| wake.at), &self.host.clock);
+
             let mut checked_at = Instant::now();
             for item in items.drain(..) {
                 if let Some(end) = self.handle_control_messages() {
@@ -290,10 +328,13 @@ impl BrokerThread {
                 }
                 self.handle_mailbox_item(item);
                 self.handle_urgent_inputs();
+
+                // A long batch must not delay the broker's heartbeats.
                 if checked_at.elapsed() >= TIMER_CHECK_INTERVAL {
                     self.wake_if_due();
                     checked_at = Instant::now();
                 }
+
                 if let Some(reason) = self.failure.take() {
                     return BrokerLoopExit::Crash(reason);
                 }
@@ -301,19 +342,23 @@ impl BrokerThread {
                     return BrokerLoopExit::ShutdownComplete;
                 }
             }
+
             if let Some(end) = self.handle_control_messages() {
                 return BrokerLoopExit::Requested(end);
             }
+
             if !self.host.clock.is_paused() && !self.status.is_suspended() && self.is_timer_due() {
-                // Only once: there may always be new inputs.
-                inputs_first = !inputs_first && self.mailbox.has_items();
-                if !inputs_first {
+                // Waiting inputs come first, because one of them may be the message that the timer waits for. The timer
+                // is deferred only once: there may always be new inputs.
+                is_timer_deferred = !is_timer_deferred && self.mailbox.has_items();
+                if !is_timer_deferred {
                     self.step(None, Input::Wake);
                 }
             }
             if self.is_done {
                 return BrokerLoopExit::ShutdownComplete;
             }
+
             self.publish_status();
         }
     }
@@ -325,7 +370,7 @@ impl BrokerThread {
         self.execute_effects();
     }
 
-    /// Processes urgent inputs first.
+    /// Handles the inputs that overtake the rest of a batch.
     fn handle_urgent_inputs(&mut self) {
         for item in self.mailbox.take_urgent() {
             self.handle_mailbox_item(item);
@@ -336,7 +381,7 @@ impl BrokerThread {
         self.broker.as_ref().expect("recovered before anything else")
     }
 
-    /// Handles snapshots and ends, which wait for nothing.
+    /// Handles the messages that bypass the queue. Returns the request to end the broker, if there is one.
     fn handle_control_messages(&mut self) -> Option<BrokerTerminationRequest> {
         for control in self.mailbox.take_control_messages() {
             match control {
@@ -376,19 +421,10 @@ impl BrokerThread {
                 // The caller may have given up.
                 let _ = done.send(());
             }
-            BrokerMailboxItem::ConnectionOpened { connection, arrival: info } => {
+            BrokerMailboxItem::ConnectionOpened { connection, info } => {
                 self.step(None, Input::ConnectionOpened { connection, info });
             }
-            BrokerMailboxItem::ConnectionClosed(connection) => {
-                let id = connection.id;
-                for token in connection.in_flight_tokens() {
-                    self.in_flight.remove(&token);
-                }
-                self.blocked_produces.retain(|pending| pending.connection.id != id);
-                self.held.retain(|pending| pending.connection.id != id);
-                self.client_counters.on_connection_closed(id);
-                self.step(None, Input::ConnectionClosed(id));
-            }
+            BrokerMailboxItem::ConnectionClosed(connection) => self.on_connection_closed(&connection),
             BrokerMailboxItem::Peer { from, message } => {
                 if self.host.wire.is_enabled() {
                     self.host.wire.record_peer_arrived(self.host.clock.now(), from, self.id, &message);
@@ -399,41 +435,63 @@ impl BrokerThread {
             BrokerMailboxItem::Store(StorageThreadEvent::Persisted { seq }) => {
                 self.step(None, Input::Persisted { seq })
             }
-            BrokerMailboxItem::Store(StorageThreadEvent::HasCapacity) => {
-                self.step(None, Input::StoreHasCapacity);
-                while !self.blocked_produces.is_empty() && self.has_store_capacity() {
-                    if let Some(pending) = self.blocked_produces.pop_front() {
-                        self.handle_request(pending);
-                    }
-                }
-            }
+            BrokerMailboxItem::Store(StorageThreadEvent::HasCapacity) => self.on_store_has_capacity(),
             BrokerMailboxItem::Store(StorageThreadEvent::DiskSpaceChanged) => self.report_disk_space(),
             BrokerMailboxItem::Store(StorageThreadEvent::Failed { reason }) => self.on_storage_failed(reason),
             BrokerMailboxItem::ControlledShutdown { cause } => self.step(cause, Input::ControlledShutdown),
         }
     }
 
+    /// Forgets the requests of a connection, wherever they wait.
+    fn on_connection_closed(&mut self, connection: &ClientConnection) {
+        let id = connection.id;
+        for token in connection.in_flight_tokens() {
+            self.in_flight.remove(&token);
+        }
+        self.blocked_produces.retain(|pending| pending.connection.id != id);
+        self.held.retain(|pending| pending.connection.id != id);
+
+        self.client_counters.on_connection_closed(id);
+        self.step(None, Input::ConnectionClosed(id));
+    }
+
+    /// Handles the blocked Produce requests, until they have used up the store's capacity again.
+    fn on_store_has_capacity(&mut self) {
+        self.step(None, Input::StoreHasCapacity);
+        while !self.blocked_produces.is_empty() && self.has_store_capacity() {
+            if let Some(pending) = self.blocked_produces.pop_front() {
+                self.handle_request(pending);
+            }
+        }
+    }
+
+    /// The first stage of a request: a fault may drop it, together with its connection.
     fn on_request_arrived(&mut self, pending: BrokerQueuedRequest) {
         let BrokerQueuedRequest { connection, header, request, .. } = &pending;
-        let is_lost = self.host.consume_client_drop_rule(self.id, false, request.api().name());
+        let is_lost = self.host.take_request_drop(self.id, request.api().name());
         if self.host.wire.is_enabled() {
             let captured = CapturedRequest { header, request };
             self.host.wire.record_request(self.host.clock.now(), self.id, connection.id, captured, is_lost);
         }
         if is_lost {
-            return connection.close(true);
+            return connection.close(CloseMode::Reset);
         }
+
         self.host.lock_request_counts().record(header);
         self.offer_to_interceptor(pending);
     }
 
+    /// The second stage of a request: the interceptor may answer, hold, discard or fail it, and so may an injected
+    /// error.
     fn offer_to_interceptor(&mut self, mut pending: BrokerQueuedRequest) {
         let interceptor = self.host.interceptor.get();
         if let Some(response) = interceptor.and_then(|interceptor| interceptor.own_response(&pending.request)) {
             return pending.connection.respond(pending.token, Some(&response));
         }
+
         let action = match interceptor {
             None => RequestAction::Execute,
+            // The requests of a connection keep their order.
             Some(_) if self.held.iter().any(|held| held.connection.id == pending.connection.id) => RequestAction::Hold,
             Some(interceptor) => interceptor.on_request(&InterceptedRequest {
                 at_ms: self.host.clock.now().as_millis(),
@@ -445,31 +503,42 @@ impl BrokerThread {
                 image: self.broker().metadata_image(),
             }),
         };
-        pending.error = match action {
+
+        match action {
             RequestAction::Hold => return self.held.push(pending),
-            RequestAction::Discard => return pending.connection.close(true),
-            RequestAction::Fail(error) => Some(error),
-            RequestAction::Execute => self.host.take_injected_error(self.broker(), &pending.header, &pending.request),
-        };
+            RequestAction::Discard => return pending.connection.close(CloseMode::Reset),
+            RequestAction::Fail(error) => pending.error = Some(error),
+            RequestAction::Execute => {
+                pending.error = self.host.take_injected_error(self.broker(), &pending.header, &pending.request);
+            }
+        }
         self.accept_request(pending);
     }
 
+    /// The third stage of a request: it is counted and in flight. A Produce request waits while the store has no
+    /// capacity.
     fn accept_request(&mut self, mut pending: BrokerQueuedRequest) {
         let BrokerQueuedRequest { token, connection, header, request, .. } = &mut pending;
+        // A token is checked with the identity provider's latest keys.
         if matches!(request, Request::SaslAuthenticate(_))
             && let Some(keys) = self.host.jwks.latest_validator()
         {
             self.step(None, Input::ProviderKeys(keys));
         }
         scale_client_waits(request, self.host.clock.speed_permille());
+
         if let Some(broker) = &self.broker {
             let now = self.host.clock.now();
             self.client_counters.on_request((connection.id, *token), header, request, broker.metadata_image(), now);
         }
         let acks =
             if matches!(request, Request::Produce(produce) if produce.acks == 1) { Acks::Leader } else { Acks::All };
-        self.in_flight.insert(*token, (Arc::clone(connection), acks));
-        if matches!(request, Request::Produce(_)) && !(self.blocked_produces.is_empty() && self.has_store_capacity()) {
+        self.in_flight.insert(*token, InFlightRequest { connection: Arc::clone(connection), acks });
+
+        // A Produce request does not overtake blocked ones, which would reorder a producer's batches.
+        let is_blocked =
+            matches!(request, Request::Produce(_)) && !(self.blocked_produces.is_empty() && self.has_store_capacity());
+        if is_blocked {
             self.blocked_produces.push_back(pending);
         } else {
             self.handle_request(pending);
@@ -487,21 +556,23 @@ impl BrokerThread {
         self.store.as_ref().is_some_and(BrokerStore::has_client_write_capacity)
     }
 
+    /// Passes a request to the broker, and measures the time of that step if the broker needs it.
     fn handle_request(&mut self, pending: BrokerQueuedRequest) {
         let BrokerQueuedRequest { token, connection, header, request, error } = pending;
         let connection = connection.id;
         let started_at = self.broker().needs_request_times().then(Instant::now);
         self.step(None, Input::from_request((token, connection), header, request, error));
         if let (Some(started_at), Some(broker)) = (started_at, &mut self.broker) {
-            let elapsed = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
-            broker.record_request_time(self.host.clock.now(), connection, elapsed);
+            let elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
+            broker.record_request_time(self.host.clock.now(), connection, elapsed_ns);
         }
     }
 
     /// Emits an event when the first log directory is full, and when the last one has space again.
     fn report_disk_space(&mut self) {
         let shortage = self.store.as_ref().and_then(|store| store.fault_control().disk_shortage());
-        if std::mem::replace(&mut self.is_disk_full, shortage.is_some()) != shortage.is_some() {
+        let was_full = std::mem::replace(&mut self.is_disk_full, shortage.is_some());
+        if was_full != self.is_disk_full {
             self.host.emit(match shortage {
                 Some(shortage) => HostHistoryEvent::DiskFull { broker: self.id, shortage },
                 None => HostHistoryEvent::DiskHasSpace { broker: self.id },
@@ -509,6 +580,7 @@ impl BrokerThread {
         }
     }
 
+    /// Reports a failure of the store's thread as an event of this broker, and lets the loop end with a crash.
     fn on_storage_failed(&mut self, reason: String) {
         self.seqs.event += 1;
         let id = CausalEventId { broker: self.id, seq: self.seqs.event };
@@ -516,6 +588,7 @@ impl BrokerThread {
         if self.host.history.add_broker_event(BrokerEvent { id, cause: None, at: self.host.clock.now(), kind }) {
             self.host.history.notify_waiters();
         }
+
         self.failure = Some(reason);
     }
 
@@ -530,6 +603,7 @@ impl BrokerThread {
         }
     }
 
+    /// Gives the broker one input, and executes all that follows from it.
     fn step(&mut self, cause: Option<CausalEventId>, input: Input) {
         let (broker, cx) = self.broker_and_ctx(cause);
         broker.as_mut().expect("recovered before anything else").step(cx, input);
@@ -556,13 +630,15 @@ impl BrokerThread {
         (&mut self.broker, cx)
     }
 
+    /// Executes the effects of the last step, in order.
     fn execute_effects(&mut self) {
         let mut effects = std::mem::take(&mut self.effects);
         let mut has_events = false;
         for effect in effects.drain(..) {
             match effect {
                 Effect::Persist { seq, sync } => {
-                    if self.store.as_mut().expect("open until the end").persist(seq, sync) {
+                    let is_persisted = self.store.as_mut().expect("open until the end").persist(seq, sync);
+                    if is_persisted {
                         self.persisted = Some(seq);
                     }
                 }
@@ -573,7 +649,7 @@ impl BrokerThread {
                     self.respond(token, &response);
                 }
                 Effect::NoResponse { token } => {
-                    if let Some((connection, _)) = self.in_flight.remove(&token) {
+                    if let Some(InFlightRequest { connection, .. }) = self.in_flight.remove(&token) {
                         self.intercept_response(token, None);
                         self.record_response(connection.id, token, None);
                         connection.respond(token, None);
@@ -587,53 +663,66 @@ impl BrokerThread {
                     }
                 }
                 Effect::Emit(event) => {
-                    if let EventKind::StorageFailed { reason } = &event.kind {
-                        self.failure = Some(reason.clone());
-                    }
-                    if let EventKind::AuthenticationFailed { error, .. } = &event.kind {
-                        self.host.jwks.on_login_error(*error);
-                    }
-                    if let Some(broker) = &self.broker {
-                        self.unacked.on_event(&event.kind, broker.metadata_image());
-                    }
-                    self.host.ack_audit.on_event(&event.kind);
+                    self.on_broker_event(&event.kind);
                     has_events |= self.host.history.add_broker_event(event);
                 }
                 Effect::ShutdownComplete => self.is_done = true,
             }
         }
+
         self.effects = effects;
         if has_events {
             self.host.history.notify_waiters();
         }
     }
 
+    /// Passes an event to the parts of the host that react to it.
+    fn on_broker_event(&mut self, kind: &EventKind) {
+        if let EventKind::StorageFailed { reason } = kind {
+            self.failure = Some(reason.clone());
+        }
+        if let EventKind::AuthenticationFailed { error, .. } = kind {
+            self.host.jwks.on_login_error(*error);
+        }
+
+        if let Some(broker) = &self.broker {
+            self.unacked.on_event(kind, broker.metadata_image());
+        }
+        self.host.ack_audit.on_event(kind);
+    }
+
+    /// Sends a response, unless its connection has closed, or a fault or the interceptor drops it.
     fn respond(&mut self, token: RequestToken, response: &Response) {
-        let Some((connection, acks)) = self.in_flight.remove(&token) else { return };
-        let is_lost = self.host.consume_client_drop_rule(self.id, true, response.api().name())
+        let Some(InFlightRequest { connection, acks }) = self.in_flight.remove(&token) else { return };
+
+        let is_lost = self.host.take_response_drop(self.id, response.api().name())
             || !self.intercept_response(token, Some(response));
         if self.host.wire.is_enabled()
             && let Some(header) = connection.in_flight_header(token)
         {
-            let reported = CapturedResponse { header: &header, response };
-            self.host.wire.record_response(self.host.clock.now(), self.id, connection.id, reported, is_lost);
+            let captured = CapturedResponse { header: &header, response };
+            self.host.wire.record_response(self.host.clock.now(), self.id, connection.id, captured, is_lost);
         }
         if is_lost {
             // A response that is lost takes its connection with it: nothing after it could arrive.
-            return connection.close(true);
+            return connection.close(CloseMode::Reset);
         }
-        if let Response::Produce(reported) = response
+
+        // Only a response that is sent acknowledges records.
+        if let Response::Produce(produced) = response
             && let (Some(broker), Some(store)) = (&self.broker, &self.store)
         {
-            self.unacked.acknowledge(&mut self.host.ack_audit.lock(), (broker, store), reported, acks);
+            self.unacked.acknowledge(&mut self.host.ack_audit.lock(), (broker, store), produced, acks);
         }
         if matches!(response, Response::SaslAuthenticate(_)) && self.broker().is_logged_in(connection.id) {
             connection.login.complete();
         }
+
         self.record_response(connection.id, token, Some(response));
         connection.respond(token, Some(response));
     }
 
+    /// Counts a response and its errors in the statistics of its client.
     fn record_response(&mut self, connection: ConnectionId, token: RequestToken, response: Option<&Response>) {
         if let Some(broker) = &self.broker {
             let image = broker.metadata_image();
@@ -652,6 +741,7 @@ impl BrokerThread {
         }
     }
 
+    /// Passes changed quotas to the broker's ports, and its state to other threads.
     fn publish_status(&mut self) {
         let broker = self.broker();
         if !Arc::ptr_eq(&self.quotas, &broker.metadata_image().quotas) {
@@ -660,39 +750,40 @@ impl BrokerThread {
             self.service.connection_limiter.update(&quotas, windows);
             self.quotas = quotas;
         }
+
         let broker = self.broker();
-        if self.status.set_running(broker.is_fenced_or_starting(), broker.is_active_controller()) {
+        let has_changed = self.status.set_running(broker.is_fenced_or_starting(), broker.is_active_controller());
+        if has_changed {
             self.host.history.mark_changed();
         }
     }
 
-    /// Closes the connections. If the end was requested, the caller has reported it.
+    /// Closes the connections to clients and to other brokers. Reports the end, unless it was requested: then the
+    /// supervisor has reported it.
     fn close_connections(&self, exit: &BrokerLoopExit) {
-        let report =
-            |reason: BrokerExitReason| Some(self.host.emit(HostHistoryEvent::BrokerEnded { broker: self.id, reason }));
         match exit {
             BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss) => self.service.stop_io(),
-            BrokerLoopExit::Requested(BrokerTerminationRequest::Kill) => self.service.shut_down(true),
-            BrokerLoopExit::Requested(BrokerTerminationRequest::Close) => self.service.shut_down(false),
-            BrokerLoopExit::ShutdownComplete => self.service.shut_down(false),
-            BrokerLoopExit::Crash(_) => self.service.shut_down(true),
+            BrokerLoopExit::Requested(BrokerTerminationRequest::Kill) => self.service.shut_down(CloseMode::Reset),
+            BrokerLoopExit::Requested(BrokerTerminationRequest::Close) => self.service.shut_down(CloseMode::Graceful),
+            BrokerLoopExit::ShutdownComplete => self.service.shut_down(CloseMode::Graceful),
+            BrokerLoopExit::Crash(_) => self.service.shut_down(CloseMode::Reset),
         }
+
+        let report = |reason| Some(self.host.emit(HostHistoryEvent::BrokerEnded { broker: self.id, reason }));
         let cause = match exit {
             BrokerLoopExit::Requested(_) => None,
             BrokerLoopExit::ShutdownComplete => report(BrokerExitReason::Stopped),
             BrokerLoopExit::Crash(message) => report(BrokerExitReason::Crashed { message: message.clone() }),
         };
-        self.host.remove_broker(
-            self.id,
-            !matches!(exit, BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss)),
-            cause,
-        );
+        let has_power = !matches!(exit, BrokerLoopExit::Requested(BrokerTerminationRequest::PowerLoss));
+        self.host.remove_broker(self.id, has_power, cause);
     }
 
     /// Ends the broker, as requested or after a failure.
     fn exit(mut self, loop_exit: BrokerLoopExit) -> BrokerThreadResult {
         self.close_connections(&loop_exit);
         self.mailbox.close();
+
         let store = self.store.take().expect("open until the end");
         let store_logs = store.log_summaries();
         let (reason, ended) = match loop_exit {
@@ -711,6 +802,7 @@ impl BrokerThread {
             Ok((logs, memory)) => (reason, logs, memory),
             Err(error) => (crash_reason(&error), Vec::new(), None),
         };
+
         self.in_flight.clear();
         self.status.set_phase(BrokerThreadLifecycleState::Ended(reason.clone()));
         BrokerThreadResult { reason, memory, seqs: self.seqs, logs }
@@ -719,11 +811,12 @@ impl BrokerThread {
 
 /// Scales a client's waits to real time, however slow the brokers' time is.
 fn scale_client_waits(request: &mut Request, speed_permille: u32) {
-    if speed_permille == 1_000 {
+    if speed_permille == NORMAL_SPEED {
         return;
     }
+
     let scale = |milliseconds: &mut i32| {
-        let scaled = i64::from(*milliseconds) * i64::from(speed_permille) / 1_000;
+        let scaled = i64::from(*milliseconds) * i64::from(speed_permille) / i64::from(NORMAL_SPEED);
         *milliseconds = i32::try_from(scaled).unwrap_or(i32::MAX);
     };
     match request {

@@ -42,14 +42,17 @@ impl BrokerClientNetworkLink {
 
     /// Reads the faults again.
     pub(crate) fn reload_faults(&self) {
-        let (inbound, outbound) = self
-            .host
-            .with_link_faults(|links| (links.faults((CLIENTS, self.broker)), links.faults((self.broker, CLIENTS))));
+        let from_clients = (CLIENTS, self.broker);
+        let to_clients = (self.broker, CLIENTS);
+        let (inbound, outbound) =
+            self.host.with_link_faults(|links| (links.faults(from_clients), links.faults(to_clients)));
+
         let healthy = LinkFaults::default();
         self.is_faulty.store(inbound != healthy || outbound != healthy, Ordering::SeqCst);
         self.is_outbound_stopped.store(outbound.is_blocked(), Ordering::SeqCst);
         self.inbound.set_closed(inbound.is_blocked());
-        for (link, faults) in [((CLIENTS, self.broker), inbound), ((self.broker, CLIENTS), outbound)] {
+
+        for (link, faults) in [(from_clients, inbound), (to_clients, outbound)] {
             if !faults.is_blocked() {
                 self.host.lock_client_errors().record_delivered(link);
             }

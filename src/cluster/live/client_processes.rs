@@ -12,7 +12,7 @@ use crate::procfs;
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::observation::client_traffic::LocalProcess;
 use kafkarium_protocol::ids::ConnectionId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -46,25 +46,33 @@ impl ClientProcessResolver {
         addrs: &BTreeMap<ConnectionId, ConnectionAddrs>,
     ) -> Vec<ConnectionTrafficReport> {
         self.waiting.extend(activity);
-        let is_new = self.waiting.iter().any(|entry| !self.known.contains_key(&entry.connection));
+        let has_new = self.waiting.iter().any(|report| !self.known.contains_key(&report.connection));
         let now = Instant::now();
-        if is_new && self.next_scan.is_none_or(|at| at <= now) {
-            let unresolved = self.waiting.iter().map(|entry| entry.connection);
-            let unresolved: BTreeMap<ConnectionId, Option<ConnectionAddrs>> =
-                unresolved.filter(|id| !self.known.contains_key(id)).map(|id| (id, addrs.get(&id).copied())).collect();
-            self.known.retain(|id, _| addrs.contains_key(id));
-            let sockets = socket_inodes(unresolved.values().flatten());
-            let mut processes = find_socket_owners(sockets.values().copied().collect());
-            for (id, addrs) in unresolved {
-                let socket = addrs.and_then(|addrs| sockets.get(&addrs).copied());
-                self.known.insert(id, socket.and_then(|socket| processes.get_mut(&socket).cloned()));
-            }
+        if has_new && self.next_scan.is_none_or(|at| at <= now) {
+            self.scan_processes(addrs);
             self.next_scan = Some(now + SCAN_INTERVAL.max(now.elapsed() * SCAN_BACKOFF_FACTOR));
         }
-        let (known, waiting) =
-            std::mem::take(&mut self.waiting).into_iter().partition(|one| self.known.contains_key(&one.connection));
+
+        let reports = std::mem::take(&mut self.waiting);
+        let (resolved, waiting) = reports.into_iter().partition(|report| self.known.contains_key(&report.connection));
         self.waiting = waiting;
-        known
+        resolved
+    }
+
+    /// Searches the processes of the new connections with waiting reports. `addrs` has all open connections; closed
+    /// ones are forgotten.
+    fn scan_processes(&mut self, addrs: &BTreeMap<ConnectionId, ConnectionAddrs>) {
+        let new_ids = self.waiting.iter().map(|report| report.connection).filter(|id| !self.known.contains_key(id));
+        let unresolved: BTreeMap<ConnectionId, Option<ConnectionAddrs>> =
+            new_ids.map(|id| (id, addrs.get(&id).copied())).collect();
+        self.known.retain(|id, _| addrs.contains_key(id));
+
+        let inodes = socket_inodes(unresolved.values().flatten());
+        let owners = find_socket_owners(inodes.values().copied().collect());
+        for (id, addrs) in unresolved {
+            let inode = addrs.and_then(|addrs| inodes.get(&addrs));
+            self.known.insert(id, inode.and_then(|inode| owners.get(inode).cloned()));
+        }
     }
 
     /// Whether reports wait for the next search.
@@ -78,14 +86,15 @@ impl ClientProcessResolver {
     }
 }
 
-/// The number of the client's socket of each connection that has both ends on this machine.
+/// The inode of the client's socket of each connection that has both ends on this machine.
 fn socket_inodes<'a>(unresolved: impl Iterator<Item = &'a ConnectionAddrs>) -> BTreeMap<ConnectionAddrs, u64> {
-    let unresolved: BTreeMap<ConnectionAddrs, ()> = unresolved.map(|addrs| (*addrs, ())).collect();
+    let unresolved: BTreeSet<ConnectionAddrs> = unresolved.copied().collect();
     if unresolved.is_empty() {
         return BTreeMap::new();
     }
+
     let found = procfs::tcp_sockets().into_iter().map(|socket| ((socket.local, socket.remote), socket.inode));
-    found.filter(|(addrs, _)| unresolved.contains_key(addrs)).collect()
+    found.filter(|(addrs, _)| unresolved.contains(addrs)).collect()
 }
 
 /// The processes that have these sockets open. The youngest are checked first, until all sockets are found.
@@ -94,12 +103,14 @@ fn find_socket_owners(mut unresolved: Vec<u64>) -> BTreeMap<u64, LocalProcess> {
     if unresolved.is_empty() {
         return found;
     }
+
     // The cluster's own clients are known by their names.
     for pid in procfs::process_ids().into_iter().filter(|pid| *pid != std::process::id()) {
         let own: Vec<u64> = procfs::sockets_of_process(pid).filter(|socket| unresolved.contains(socket)).collect();
         if own.is_empty() {
             continue;
         }
+
         let process = LocalProcess { pid, name: Arc::from(process_name(pid)) };
         unresolved.retain(|socket| !own.contains(socket));
         found.extend(own.into_iter().map(|socket| (socket, process.clone())));
@@ -114,8 +125,9 @@ fn find_socket_owners(mut unresolved: Vec<u64>) -> BTreeMap<u64, LocalProcess> {
 fn process_name(pid: u32) -> String {
     let program = procfs::program_name(pid);
     let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    let arguments: Vec<String> =
-        arguments.split(|byte| *byte == 0).skip(1).map(|one| String::from_utf8_lossy(one).into_owned()).collect();
+    let arguments = arguments.split(|byte| *byte == 0).skip(1);
+    let arguments: Vec<String> = arguments.map(|argument| String::from_utf8_lossy(argument).into_owned()).collect();
+
     let name = interpreted_program(&program, &arguments).unwrap_or(program);
     name.chars().filter(|ch| !ch.is_control()).take(NAME_MAX).collect()
 }
@@ -140,7 +152,6 @@ const OPTIONS_WITH_VALUE: [&str; 14] = [
 
 /// The program that an interpreter runs, if it looks like the name of one. Other arguments may be secrets.
 fn interpreted_program(interpreter: &str, arguments: &[String]) -> Option<String> {
-    let is_java = interpreter == "java";
     let endings: &[&str] = match interpreter {
         "java" => &[".jar"],
         name if name.starts_with("python") => &[".py"],
@@ -148,28 +159,35 @@ fn interpreted_program(interpreter: &str, arguments: &[String]) -> Option<String
         "ruby" => &[".rb"],
         _ => return None,
     };
-    let mut rest = arguments.iter();
-    let named = loop {
-        let arg = rest.next()?;
-        match arg.as_str() {
-            "-jar" | "-m" | "--module" => break rest.next()?,
+    let target = interpreter_target(arguments)?;
+    let is_name = |text: &str| !text.is_empty() && text.chars().all(|ch| ch.is_alphanumeric() || "._-$".contains(ch));
+
+    let file = Path::new(target).file_name()?.to_str()?;
+    if endings.iter().any(|ending| file.ends_with(ending)) {
+        return is_name(file).then(|| file.to_owned());
+    }
+
+    let is_qualified_name = target.contains('.') && is_name(target);
+    if !is_qualified_name {
+        return None;
+    }
+    if interpreter == "java" {
+        // The class of org.apache.kafka.connect.cli.ConnectDistributed, without its package.
+        return target.rsplit('.').next().filter(|class| class.starts_with(char::is_uppercase)).map(str::to_owned);
+    }
+    interpreter.starts_with("python").then(|| target.to_owned())
+}
+
+/// The argument that names the file, module or class that an interpreter runs.
+fn interpreter_target(arguments: &[String]) -> Option<&str> {
+    let mut rest = arguments.iter().map(String::as_str);
+    loop {
+        match rest.next()? {
+            "-jar" | "-m" | "--module" => return rest.next(),
             option if OPTIONS_WITH_VALUE.contains(&option) => _ = rest.next()?,
             option if option.starts_with('-') => {}
-            _ => break arg,
+            target => return Some(target),
         }
-    };
-    let file = Path::new(named).file_name()?.to_str()?;
-    let is_name = |text: &str| !text.is_empty() && text.chars().all(|ch| ch.is_alphanumeric() || "._-$".contains(ch));
-    let is_file = endings.iter().any(|ending| file.ends_with(ending));
-    let is_module = !is_file && named.contains('.') && is_name(named) && (is_java || interpreter.starts_with("python"));
-    match (is_file && is_name(file), is_module) {
-        (true, _) => Some(file.to_owned()),
-        // org.apache.kafka.connect.cli.ConnectDistributed
-        (_, true) if is_java => {
-            named.rsplit('.').next().filter(|class| class.starts_with(char::is_uppercase)).map(str::to_owned)
-        }
-        (_, true) => Some(named.clone()),
-        _ => None,
     }
 }
 

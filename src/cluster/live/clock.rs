@@ -15,7 +15,7 @@ pub(crate) const TICK_INTERVAL: Duration = Duration::from_millis(50);
 /// A tick that is late by more than this means that the machine was stalled.
 pub(crate) const STALL_THRESHOLD: Duration = Duration::from_millis(100);
 /// Thousandths: as fast as real time.
-const NORMAL_SPEED: u32 = 1_000;
+pub(crate) const NORMAL_SPEED: u32 = 1_000;
 
 /// The clock of a live cluster.
 #[derive(Debug)]
@@ -35,6 +35,7 @@ struct LiveClockState {
 }
 
 impl LiveClockState {
+    /// Cluster time at a real moment.
     fn time_at(&self, real: RealInstant) -> Instant {
         if self.is_paused {
             return self.base;
@@ -45,6 +46,7 @@ impl LiveClockState {
         self.base + elapsed * self.speed_permille / NORMAL_SPEED
     }
 
+    /// Makes a real moment the new origin, so that a change of the speed or a pause affects only the time after it.
     fn rebase(&mut self, real: RealInstant) {
         self.base = self.time_at(real);
         self.since = real;
@@ -71,6 +73,7 @@ impl LiveClock {
         *self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Changes the state. `change` gets the real time, which is read under the lock so that it never goes back.
     fn update<R>(&self, change: impl FnOnce(&mut LiveClockState, RealInstant) -> R) -> R {
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
         let now = RealInstant::now();

@@ -41,9 +41,11 @@ const MAX_IO_SLICES: usize = 1024;
 
 pub(super) enum ResponseReadiness {
     Pending,
+    /// `None`: the request has no response.
     Ready(Option<EncodedKafkaFrame>),
 }
 
+/// A request's place in the order of the responses.
 pub(super) struct ResponseSlot {
     pub(super) token: RequestToken,
     /// When it arrived, in real time.
@@ -52,20 +54,39 @@ pub(super) struct ResponseSlot {
     pub(super) is_fetch: bool,
     /// It is a SASL message without a header, and so is its response.
     pub(super) is_raw: bool,
+    /// The header of the request, until its response is encoded.
     pub(super) header: Option<RequestHeader>,
     pub(super) reply: ResponseReadiness,
+    /// The request's share of the broker's memory budget, which is freed with the slot.
     pub(super) _bytes: Option<OwnedSemaphorePermit>,
 }
 
+/// A response that a faulty link delays.
+pub(super) struct DelayedResponse {
+    /// When it has passed the link.
+    pub(super) arrives_at: Instant,
+    frame: EncodedKafkaFrame,
+}
+
+/// How a connection ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CloseMode {
+    /// With a TCP reset, as when a process is killed.
+    Reset,
+    /// With `close_notify` if it uses TLS, and a shutdown of the socket.
+    Graceful,
+}
+
+/// The responses of a connection. Each moves from `slots` to `out`, through `delayed` if the link has a fault.
 #[derive(Default)]
 pub(super) struct ResponseQueue {
     pub(super) slots: VecDeque<ResponseSlot>,
     /// Pieces to be written; the first may be partly written.
     out: VecDeque<Bytes>,
     out_bytes: usize,
-    /// Responses that a faulty link delays, in order, with the times at which they have passed it.
-    pub(super) delayed: VecDeque<(Instant, EncodedKafkaFrame)>,
-    /// When the last request that a faulty link has delayed arrives.
+    /// In the order of the requests.
+    pub(super) delayed: VecDeque<DelayedResponse>,
+    /// When the last request that a faulty link has delayed arrives; zero if none is delayed.
     pub(super) delayed_until: Instant,
     /// The encoding error that ended the connection.
     pub(super) encode_error: Option<ResponseEncodeError>,
@@ -79,10 +100,23 @@ impl ResponseQueue {
 
     /// Moves responses that have passed the link to the output.
     pub(super) fn release_delayed(&mut self, now: Instant) {
-        while self.delayed.front().is_some_and(|(at, _)| *at <= now) {
-            if let Some((_, frame)) = self.delayed.pop_front() {
-                self.enqueue(frame);
+        while self.delayed.front().is_some_and(|delayed| delayed.arrives_at <= now) {
+            if let Some(delayed) = self.delayed.pop_front() {
+                self.enqueue(delayed.frame);
             }
+        }
+    }
+
+    /// Removes bytes that the socket has taken from the output.
+    fn consume_written(&mut self, mut written: usize) {
+        self.out_bytes -= written;
+        while let Some(piece) = self.out.front_mut() {
+            if written < piece.len() {
+                piece.advance(written);
+                break;
+            }
+            written -= piece.len();
+            self.out.pop_front();
         }
     }
 }
@@ -100,7 +134,7 @@ pub(crate) struct ClientConnection {
     /// TLS, if the listener speaks it.
     pub(super) tls: Option<Box<TlsSession>>,
     pub login: BrokerConnectionSaslState,
-    pub(super) requests: Arc<RequestMetrics>,
+    metrics: Arc<RequestMetrics>,
     pub(super) mute: ConnectionMuteDeadline,
     state: Mutex<ResponseQueue>,
     pub(super) opened_at: std::time::Instant,
@@ -123,7 +157,7 @@ impl ClientConnection {
         peer: SocketAddr,
         stream: TcpStream,
         link: Arc<BrokerClientNetworkLink>,
-        requests: Arc<RequestMetrics>,
+        metrics: Arc<RequestMetrics>,
         endpoint: Option<ExtraListenerEndpoint>,
     ) -> ClientConnection {
         ClientConnection {
@@ -135,7 +169,7 @@ impl ClientConnection {
             tls: endpoint.as_ref().and_then(ExtraListenerEndpoint::new_tls_session).map(Box::new),
             login: BrokerConnectionSaslState::new(endpoint.as_ref().is_some_and(ExtraListenerEndpoint::uses_sasl)),
             endpoint,
-            requests,
+            metrics,
             mute: ConnectionMuteDeadline::default(),
             state: Mutex::default(),
             opened_at: std::time::Instant::now(),
@@ -152,9 +186,10 @@ impl ClientConnection {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Restarts the idle timeout.
     pub(super) fn record_activity(&self) {
-        let passed = u64::try_from(self.opened_at.elapsed().as_millis()).unwrap_or(u64::MAX);
-        self.active_ms.store(passed, Ordering::Relaxed);
+        let open_ms = u64::try_from(self.opened_at.elapsed().as_millis()).unwrap_or(u64::MAX);
+        self.active_ms.store(open_ms, Ordering::Relaxed);
     }
 
     /// Lets delayed responses check the clock again.
@@ -175,7 +210,7 @@ impl ClientConnection {
         self.login.is_pending().then_some("login")
     }
 
-    /// Its two ends, the client's first. `listen_addr` is where its broker does.
+    /// Its two ends, the client's first. `listen_addr` stands in for the broker's end if the socket does not report it.
     pub(crate) fn socket_addrs(&self, listen_addr: SocketAddr) -> (SocketAddr, SocketAddr) {
         (canonical_address(self.peer), canonical_address(self.stream.local_addr().unwrap_or(listen_addr)))
     }
@@ -188,23 +223,27 @@ impl ClientConnection {
     /// The header of a request that waits for its answer.
     pub(crate) fn in_flight_header(&self, token: RequestToken) -> Option<RequestHeader> {
         let state = self.lock_response_queue();
-        let at = state.slots.binary_search_by_key(&token, |slot| slot.token).ok()?;
-        state.slots[at].header.clone()
+        let index = state.slots.binary_search_by_key(&token, |slot| slot.token).ok()?;
+        state.slots[index].header.clone()
     }
 
     /// Answers a request; `None`: it has no response. The connection closes if the version cannot express the response.
     pub(crate) fn respond(&self, token: RequestToken, response: Option<&Response>) {
-        let endpoint_response = self.endpoint.as_ref().zip(response);
-        let renamed = endpoint_response
-            .and_then(|(endpoint, response)| advertised::rewrite_addresses(&endpoint.listener, response));
-        let response = renamed.as_ref().or(response);
+        let rewritten = match (&self.endpoint, response) {
+            (Some(endpoint), Some(response)) => advertised::rewrite_addresses(&endpoint.listener, response),
+            _ => None,
+        };
+        let response = rewritten.as_ref().or(response);
+
+        // The tokens of a connection increase, so the slots are sorted.
         let mut state = self.lock_response_queue();
-        let Ok(at) = state.slots.binary_search_by_key(&token, |slot| slot.token) else { return };
-        let slot = &mut state.slots[at];
+        let Ok(index) = state.slots.binary_search_by_key(&token, |slot| slot.token) else { return };
+        let slot = &mut state.slots[index];
         let header = slot.header.take();
         if let Some(header) = &header {
-            self.requests.record_response(header.api, slot.received_at);
+            self.metrics.record_response(header.api, slot.received_at);
         }
+
         let encoded = match slot.is_raw {
             true => Ok(response.and_then(login::encode_raw_sasl_response)),
             false => response.zip(header).map(|(response, header)| encode_response(&header, response)).transpose(),
@@ -214,10 +253,12 @@ impl ClientConnection {
             Err(error) => {
                 state.encode_error = Some(error);
                 drop(state);
-                return self.close(false);
+                return self.close(CloseMode::Graceful);
             }
         }
-        if at == 0 {
+
+        // Any other response waits for those of earlier requests.
+        if index == 0 {
             self.send_ready_responses(state);
         }
     }
@@ -227,27 +268,35 @@ impl ClientConnection {
         let was_idle = state.out.is_empty();
         while matches!(state.slots.front(), Some(ResponseSlot { reply: ResponseReadiness::Ready(_), .. })) {
             if let Some(ResponseSlot { reply: ResponseReadiness::Ready(Some(frame)), .. }) = state.slots.pop_front() {
-                if self.link.is_faulty() || !state.delayed.is_empty() {
-                    let before = state.delayed.back().map_or(Instant::ZERO, |(at, _)| *at);
-                    let at = self.link.response_arrival_time(frame.size()).max(before);
-                    state.delayed.push_back((at, frame));
-                } else {
-                    state.enqueue(frame);
-                }
+                self.pass_to_link(&mut state, frame);
             }
         }
         self.link.on_response_queued();
-        let mut is_left = !state.out.is_empty();
-        if was_idle && is_left && state.out_bytes <= DIRECT_WRITE_BYTES && self.link.is_writable() {
+
+        // Writing here saves the switch to the writing task. Large responses are left to it, so that the broker goes on.
+        let mut needs_writer = !state.out.is_empty();
+        if was_idle && needs_writer && state.out_bytes <= DIRECT_WRITE_BYTES && self.link.is_writable() {
             // An error shows again to the task that writes, which closes the connection.
-            is_left = !matches!(self.write_some(&mut state), Ok(true));
+            needs_writer = !matches!(self.write_some(&mut state), Ok(true));
         }
-        is_left |= !state.delayed.is_empty();
+        needs_writer |= !state.delayed.is_empty();
         drop(state);
-        if is_left {
+
+        if needs_writer {
             self.write_needed.notify_one();
         }
         self.response_sent.notify_one();
+    }
+
+    /// Adds a response to the output, or to the delayed ones. It never overtakes those, even after the fault has ended.
+    fn pass_to_link(&self, state: &mut ResponseQueue, frame: EncodedKafkaFrame) {
+        if self.link.is_faulty() || !state.delayed.is_empty() {
+            let previous_arrival = state.delayed.back().map_or(Instant::ZERO, |delayed| delayed.arrives_at);
+            let arrives_at = self.link.response_arrival_time(frame.size()).max(previous_arrival);
+            state.delayed.push_back(DelayedResponse { arrives_at, frame });
+        } else {
+            state.enqueue(frame);
+        }
     }
 
     /// Writes what the socket takes. True when nothing is left.
@@ -258,23 +307,18 @@ impl ClientConnection {
                 None => self.stream.try_write_vectored(&slices),
                 Some(tls) => tls.try_write_vectored(&self.stream, &slices),
             };
-            let mut written = match written {
+            let written = match written {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(written) => written,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(false),
                 Err(error) => return Err(error),
             };
+
             self.record_activity();
-            state.out_bytes -= written;
-            while let Some(piece) = state.out.front_mut() {
-                if written < piece.len() {
-                    piece.advance(written);
-                    break;
-                }
-                written -= piece.len();
-                state.out.pop_front();
-            }
+            state.consume_written(written);
         }
+
+        // TLS may still have encrypted bytes that the socket did not take.
         self.tls.as_ref().map_or(Ok(true), |tls| tls.flush(&self.stream))
     }
 
@@ -298,27 +342,32 @@ impl ClientConnection {
     /// (`connection.failed.authentication.delay.ms`): a client that gets both at once may miss the reason.
     pub(crate) fn close_after_response(&self) {
         if self.endpoint.is_none() {
-            return self.close(false);
+            return self.close(CloseMode::Graceful);
         }
         self.is_closing.store(true, Ordering::SeqCst);
         self.closed.notify_one();
     }
 
-    /// Ends the connection: with a reset, as the end of a process does it, or in the usual way.
-    pub(crate) fn close(&self, with_reset: bool) {
+    /// Ends the connection, and wakes the tasks that wait on it. Does nothing the second time.
+    pub(crate) fn close(&self, mode: CloseMode) {
         if self.is_closed.swap(true, Ordering::SeqCst) {
             return;
         }
-        let socket = socket2::SockRef::from(&self.stream);
-        if let Some(tls) = self.tls.as_ref().filter(|_| !with_reset) {
-            tls.send_close_notify(&self.stream);
-        }
+
         // Errors come from a socket that is already closed.
-        if with_reset {
-            drop(socket.set_linger(Some(Duration::ZERO)));
-        } else {
-            drop(socket.shutdown(std::net::Shutdown::Both));
+        let socket = socket2::SockRef::from(&self.stream);
+        match mode {
+            // Without a time to linger, the kernel sends a reset when the socket is dropped.
+            CloseMode::Reset => drop(socket.set_linger(Some(Duration::ZERO))),
+            CloseMode::Graceful => {
+                if let Some(tls) = &self.tls {
+                    tls.send_close_notify(&self.stream);
+                }
+                drop(socket.shutdown(std::net::Shutdown::Both));
+            }
         }
+
+        // `notify_one` leaves a permit for a task that does not wait yet.
         self.closed.notify_waiters();
         self.closed.notify_one();
         self.write_needed.notify_one();
@@ -333,9 +382,9 @@ impl ClientConnection {
     /// behind a Fetch that waits.
     pub(super) fn needs_backpressure(&self, is_fetch: bool) -> bool {
         let state = self.lock_response_queue();
-        state.slots.len() + state.delayed.len() >= MAX_REQUESTS
-            || state.out_bytes >= MAX_UNSENT_BYTES
-            || is_fetch && state.slots.iter().any(|slot| slot.is_fetch)
+        let has_too_many_requests = state.slots.len() + state.delayed.len() >= MAX_REQUESTS;
+        let has_too_much_output = state.out_bytes >= MAX_UNSENT_BYTES;
+        has_too_many_requests || has_too_much_output || (is_fetch && state.slots.iter().any(|slot| slot.is_fetch))
     }
 
     /// When a request arrives that is sent now; `None`: at once.
@@ -344,6 +393,8 @@ impl ClientConnection {
         if state.delayed_until == Instant::ZERO && !self.link.is_faulty() {
             return None;
         }
+
+        // A request does not overtake a delayed one, even after the fault has ended.
         let at = self.link.request_arrival_time(bytes).max(state.delayed_until);
         let is_late = at > self.link.now();
         state.delayed_until = if is_late { at } else { Instant::ZERO };

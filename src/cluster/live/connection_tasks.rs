@@ -4,9 +4,9 @@
 //! connection, and is reported with the peer and the reason. An idle connection has no buffer and no thread, and uses no CPU
 //! time until its idle timeout.
 
-use crate::connection::{ClientConnection, ResponseReadiness, ResponseSlot};
+use crate::connection::{ClientConnection, CloseMode, ResponseReadiness, ResponseSlot};
 use crate::history::HostHistoryEvent;
-use crate::login::{self};
+use crate::login;
 use crate::mailbox::BrokerMailboxItem;
 use crate::socket_server::SocketServer;
 use bytes::{Bytes, BytesMut};
@@ -14,7 +14,7 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::frame::{FrameSplitter, LENGTH_SIZE};
 use kafkarium_protocol::versions::unsupported_version_response;
-use std::io::{self};
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -36,6 +36,7 @@ const LARGE_FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 /// Serves a connection until it ends.
 pub(crate) async fn serve_connection(service: Arc<SocketServer>, connection: Arc<ClientConnection>) {
     service.lock_connections().insert(connection.id, Arc::clone(&connection));
+
     let writing = write_loop(&connection);
     let reading = read_loop(&service, &connection);
     let is_delayed = || {
@@ -53,6 +54,8 @@ pub(crate) async fn serve_connection(service: Arc<SocketServer>, connection: Arc
         }
         () = connection.closed.notified() => Ok(()),
     };
+
+    // The broker ends the connection: its last response, which has the reason, is still written.
     if connection.is_closing.load(Ordering::SeqCst) && !connection.is_closed() {
         connection.write_needed.notify_one();
         tokio::select! {
@@ -61,24 +64,15 @@ pub(crate) async fn serve_connection(service: Arc<SocketServer>, connection: Arc
             () = tokio::time::sleep(CLOSE_DELAY) => {}
         }
     }
+
     service.lock_connections().remove(&connection.id);
-    let encode_error = connection.lock_response_queue().encode_error.take().map(|error| error.to_string());
-    let reason = match outcome {
-        Err(ClientDisconnectReason::InvalidInput(reason)) => Some(reason),
-        _ => encode_error,
-    };
-    if let Some(reason) = reason {
-        if connection.is_handshaking() {
-            let client = connection.peer.ip().to_canonical().to_string();
-            let now = service.host.clock.now();
-            service.host.lock_client_errors().record_failed_handshake(&client, service.link.broker, &reason, now);
-        }
-        service.host.emit(HostHistoryEvent::ClientRefused { peer: connection.peer, reason });
-    }
-    connection.close(false);
+    report_refusal(&service, &connection, outcome);
+    connection.close(CloseMode::Graceful);
     if let Some(interceptor) = service.host.interceptor.get() {
         interceptor.on_connection_closed(service.host.clock.now().as_millis(), connection.id);
     }
+
+    // The broker learns of the end only after the requests that the link still delays.
     let delayed_until = connection.lock_response_queue().delayed_until;
     let is_late = delayed_until > connection.link.now();
     let closed = BrokerMailboxItem::ConnectionClosed(connection);
@@ -89,14 +83,31 @@ pub(crate) async fn serve_connection(service: Arc<SocketServer>, connection: Arc
     }
 }
 
+/// Reports a connection that has ended over invalid input, or over a response that cannot be encoded.
+fn report_refusal(service: &SocketServer, connection: &ClientConnection, outcome: Result<(), ClientDisconnectReason>) {
+    let encode_error = connection.lock_response_queue().encode_error.take().map(|error| error.to_string());
+    let reason = match outcome {
+        Err(ClientDisconnectReason::InvalidInput(reason)) => Some(reason),
+        _ => encode_error,
+    };
+    let Some(reason) = reason else { return };
+
+    if connection.is_handshaking() {
+        let client = connection.peer.ip().to_canonical().to_string();
+        let now = service.host.clock.now();
+        service.host.lock_client_errors().record_failed_handshake(&client, service.link.broker, &reason, now);
+    }
+    service.host.emit(HostHistoryEvent::ClientRefused { peer: connection.peer, reason });
+}
+
 /// Ends when a connection has been idle for too long. It is not idle while its client waits for a response, and time does not count while the broker is paused.
 async fn wait_idle_timeout(service: &SocketServer, connection: &ClientConnection) {
     let Some(idle_max) = service.idle_max else { return std::future::pending().await };
     loop {
-        let active = connection.opened_at + Duration::from_millis(connection.active_ms.load(Ordering::Relaxed));
-        let over = active + idle_max;
-        if std::time::Instant::now() < over {
-            tokio::time::sleep_until(over.into()).await;
+        let active_at = connection.opened_at + Duration::from_millis(connection.active_ms.load(Ordering::Relaxed));
+        let deadline = active_at + idle_max;
+        if std::time::Instant::now() < deadline {
+            tokio::time::sleep_until(deadline.into()).await;
         } else if service.read_gate.is_closed() || !connection.lock_response_queue().slots.is_empty() {
             connection.record_activity();
         } else {
@@ -124,6 +135,8 @@ impl From<io::Error> for ClientDisconnectReason {
     }
 }
 
+/// Writes the responses that the broker's thread has left, and delayed ones when they are due, until the connection is
+/// closed.
 async fn write_loop(connection: &ClientConnection) -> io::Result<()> {
     let link = &connection.link;
     loop {
@@ -131,19 +144,22 @@ async fn write_loop(connection: &ClientConnection) -> io::Result<()> {
         if connection.is_closed() {
             return Ok(());
         }
+
         while link.is_writable() {
-            let (is_done, next) = {
+            let (is_done, next_arrival) = {
                 let mut state = connection.lock_response_queue();
                 state.release_delayed(link.now());
-                (connection.write_some(&mut state)?, state.delayed.front().map(|(at, _)| *at))
+                let is_done = connection.write_some(&mut state)?;
+                (is_done, state.delayed.front().map(|delayed| delayed.arrives_at))
             };
             connection.response_sent.notify_one();
             if !is_done {
                 connection.stream.writable().await?;
                 continue;
             }
-            // While time is paused there is no such moment. Resuming it sends a notification.
-            let Some(moment) = next.and_then(|at| link.real_deadline(at)) else { break };
+
+            // Wait for the next delayed response. While time is paused it has no deadline, and resuming sends a notification.
+            let Some(moment) = next_arrival.and_then(|at| link.real_deadline(at)) else { break };
             tokio::select! {
                 () = tokio::time::sleep_until(moment.into()) => {}
                 () = connection.write_needed.notified() => {}
@@ -155,11 +171,15 @@ async fn write_loop(connection: &ClientConnection) -> io::Result<()> {
     }
 }
 
+/// Reads requests and passes them to the broker, until the client ends the connection.
 async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -> Result<(), ClientDisconnectReason> {
     let mut buffer = BytesMut::new();
+    // The requests of one read go to the mailbox together. They have to be submitted before every wait.
     let mut items = Vec::new();
-    let mut announced = None;
-    let mut is_new = true;
+    // The memory for a large frame that is not complete yet.
+    let mut reservation = None;
+    let mut is_first_read = true;
+
     service.host.startup_gate.wait_admitted(&connection.stream).await;
     loop {
         while let Some(frame) = connection
@@ -171,56 +191,92 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
                 service.mailbox.push_all(&mut items, &service.host.clock);
                 connection.mute.wait_unmuted(&connection.link).await;
             }
-            let is_of = |api: ApiKey| frame.starts_with(&api.key().to_be_bytes());
-            let is_fetch = is_of(ApiKey::Fetch);
-            let bytes = match announced.take() {
-                Some(bytes) => Some(bytes),
-                // Records that wait for replication do not delay heartbeats and other small requests.
-                None if frame.len() <= COPY_BYTES && !is_of(ApiKey::Produce) => None,
-                None => {
-                    // Processing the requests that were read frees capacity.
-                    if !service.budget.has_capacity(frame.len()) {
-                        service.mailbox.push_all(&mut items, &service.host.clock);
-                    }
-                    service.budget.acquire(frame.len()).await
-                }
+
+            let permit = match reservation.take() {
+                Some(permit) => Some(permit),
+                None => acquire_frame_memory(service, &frame, &mut items).await,
             };
-            submit_and_await_responses(service, connection, &mut items, || connection.needs_backpressure(is_fetch))
-                .await?;
-            handle_frame(service, connection, frame, bytes, &mut items)?;
+            let is_fetch = is_request_of(ApiKey::Fetch, &frame);
+            let needs_backpressure = || connection.needs_backpressure(is_fetch);
+            submit_and_await_responses(service, connection, &mut items, needs_backpressure).await?;
+
+            handle_frame(service, connection, frame, permit, &mut items)?;
+
             // During a login, the response decides the format and the size limit of the next frame.
             let is_undecided = || connection.login.is_pending() && !connection.lock_response_queue().slots.is_empty();
             submit_and_await_responses(service, connection, &mut items, is_undecided).await?;
         }
         service.mailbox.push_all(&mut items, &service.host.clock);
-        let length = buffer.first_chunk::<LENGTH_SIZE>().map_or(0, |length| u32::from_be_bytes(*length) as usize);
-        if announced.is_none() && length > LARGE_FRAME_BYTES {
-            announced = service.budget.reserve_for_frame(length).await;
+
+        // What is left in the buffer is the beginning of the next frame.
+        let announced_bytes =
+            buffer.first_chunk::<LENGTH_SIZE>().map_or(0, |length| u32::from_be_bytes(*length) as usize);
+        if reservation.is_none() && announced_bytes > LARGE_FRAME_BYTES {
+            reservation = service.budget.reserve_for_frame(announced_bytes).await;
         }
-        let capacity = connection.current_frame_splitter(service).next_read_size(&buffer, announced.is_some());
-        let capacity = capacity.map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?;
+        let read_size = connection.current_frame_splitter(service).next_read_size(&buffer, reservation.is_some());
+        let read_size = read_size.map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?;
         if buffer.is_empty() {
             // An idle client needs no buffer.
             buffer = BytesMut::new();
         }
-        loop {
-            service.read_gate.wait_open().await;
-            wait_readable(connection, announced.is_some()).await?;
-            service.read_gate.wait_open().await;
-            connection.link.wait_readable().await;
-            buffer.reserve(capacity);
-            match connection.read_some(&mut buffer) {
-                Ok(0) => return Ok(()),
-                Ok(_) => {
-                    connection.record_activity();
-                    if std::mem::take(&mut is_new) {
-                        items.extend(connection.opened_mailbox_item());
-                    }
-                    break;
-                }
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                Err(error) => return Err(error.into()),
-            }
+
+        if read_more(service, connection, &mut buffer, read_size, reservation.is_some()).await? == 0 {
+            return Ok(());
+        }
+        connection.record_activity();
+
+        // Not earlier, because the client's certificate is known only after the TLS handshake.
+        if std::mem::take(&mut is_first_read) {
+            items.extend(connection.opened_mailbox_item());
+        }
+    }
+}
+
+/// Whether a frame begins with the key of this API.
+fn is_request_of(api: ApiKey, frame: &[u8]) -> bool {
+    frame.starts_with(&api.key().to_be_bytes())
+}
+
+/// Waits for a frame's share of the broker's memory budget; `None` if it needs none. `items` are the requests that were
+/// read and not submitted yet.
+async fn acquire_frame_memory(
+    service: &SocketServer,
+    frame: &[u8],
+    items: &mut Vec<BrokerMailboxItem>,
+) -> Option<OwnedSemaphorePermit> {
+    // Records that wait for replication do not delay heartbeats and other small requests.
+    if frame.len() <= COPY_BYTES && !is_request_of(ApiKey::Produce, frame) {
+        return None;
+    }
+
+    // Processing the requests that were read frees capacity.
+    if !service.budget.has_capacity(frame.len()) {
+        service.mailbox.push_all(items, &service.host.clock);
+    }
+    service.budget.acquire(frame.len()).await
+}
+
+/// Waits for input and appends it to `buffer`, which first gets space for `read_size` bytes. Returns the number of new
+/// bytes, 0 if the client has ended.
+async fn read_more(
+    service: &SocketServer,
+    connection: &ClientConnection,
+    buffer: &mut BytesMut,
+    read_size: usize,
+    is_in_large_frame: bool,
+) -> Result<usize, ClientDisconnectReason> {
+    loop {
+        service.read_gate.wait_open().await;
+        wait_readable(connection, is_in_large_frame).await?;
+        // The broker may have been suspended during that wait.
+        service.read_gate.wait_open().await;
+        connection.link.wait_readable().await;
+
+        buffer.reserve(read_size);
+        match connection.read_some(buffer) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            read => return Ok(read?),
         }
     }
 }
@@ -242,9 +298,9 @@ async fn submit_and_await_responses(
     Ok(())
 }
 
-/// Waits until the client has sent something, with a timeout if a frame is incomplete.
-async fn wait_readable(connection: &ClientConnection, expects_data: bool) -> Result<(), ClientDisconnectReason> {
-    if !expects_data {
+/// Waits until the client has sent something. In a large frame there is a timeout, because memory is reserved for it.
+async fn wait_readable(connection: &ClientConnection, is_in_large_frame: bool) -> Result<(), ClientDisconnectReason> {
+    if !is_in_large_frame {
         return Ok(connection.stream.readable().await?);
     }
     match tokio::time::timeout(LARGE_FRAME_TIMEOUT, connection.stream.readable()).await {
@@ -256,54 +312,59 @@ async fn wait_readable(connection: &ClientConnection, expects_data: bool) -> Res
     }
 }
 
+/// Decodes a request, reserves the slot of its response, and adds it to `items`, or to the mailbox if the link delays
+/// it. `permit` is its share of the memory budget.
 fn handle_frame(
     service: &SocketServer,
     connection: &Arc<ClientConnection>,
     frame: Bytes,
-    bytes: Option<OwnedSemaphorePermit>,
+    permit: Option<OwnedSemaphorePermit>,
     items: &mut Vec<BrokerMailboxItem>,
 ) -> Result<(), ClientDisconnectReason> {
     let token = service.host.next_request_token();
     let received_at = std::time::Instant::now();
     let arrival = connection.schedule_arrival(frame.len());
     let frame = if frame.len() <= COPY_BYTES { Bytes::copy_from_slice(&frame) } else { frame };
+    // Before decoding, which changes it for the next frame.
     let is_raw = connection.login.expects_raw_sasl();
-    match connection.login.decode_request(frame) {
-        Ok((header, request)) => {
-            let header = RequestHeader { client_host: Some(connection.peer.ip()), ..header };
-            service.request_metrics.record_request(header.api);
-            connection.client_id.get_or_init(|| header.client_id.clone().unwrap_or_default());
-            let is_fetch = header.api == ApiKey::Fetch;
-            let stored_header = Some(header.clone());
-            let reply = ResponseReadiness::Pending;
-            let slot =
-                ResponseSlot { token, received_at, is_fetch, is_raw, header: stored_header, reply, _bytes: bytes };
-            connection.lock_response_queue().slots.push_back(slot);
-            let item = BrokerMailboxItem::Request { connection: Arc::clone(connection), token, header, request };
-            match arrival {
-                None => items.push(item),
-                Some(at) => {
-                    // Earlier requests arrive first.
-                    service.mailbox.push_all(items, &service.host.clock);
-                    service.mailbox.push_delayed(at, item);
-                }
-            }
-        }
+
+    let (header, request) = match connection.login.decode_request(frame) {
+        Ok(decoded) => decoded,
         Err(error) => {
+            // ApiVersions in an unsupported version has a response, which needs no broker. Anything else ends the connection.
             let response = unsupported_version_response(&error)
                 .ok_or_else(|| ClientDisconnectReason::InvalidInput(error.to_string()))?;
-            let mut state = connection.lock_response_queue();
             let reply = ResponseReadiness::Ready(Some(response));
-            state.slots.push_back(ResponseSlot {
-                token,
-                received_at,
-                is_fetch: false,
-                is_raw,
-                header: None,
-                reply,
-                _bytes: bytes,
-            });
+            let slot =
+                ResponseSlot { token, received_at, is_fetch: false, is_raw, header: None, reply, _bytes: permit };
+            let mut state = connection.lock_response_queue();
+            state.slots.push_back(slot);
             connection.send_ready_responses(state);
+            return Ok(());
+        }
+    };
+    let header = RequestHeader { client_host: Some(connection.peer.ip()), ..header };
+    service.request_metrics.record_request(header.api);
+    connection.client_id.get_or_init(|| header.client_id.clone().unwrap_or_default());
+
+    let slot = ResponseSlot {
+        token,
+        received_at,
+        is_fetch: header.api == ApiKey::Fetch,
+        is_raw,
+        header: Some(header.clone()),
+        reply: ResponseReadiness::Pending,
+        _bytes: permit,
+    };
+    connection.lock_response_queue().slots.push_back(slot);
+
+    let item = BrokerMailboxItem::Request { connection: Arc::clone(connection), token, header, request };
+    match arrival {
+        None => items.push(item),
+        Some(at) => {
+            // Earlier requests arrive first.
+            service.mailbox.push_all(items, &service.host.clock);
+            service.mailbox.push_delayed(at, item);
         }
     }
     Ok(())
@@ -313,8 +374,8 @@ impl ClientConnection {
     /// The announcement to the broker before its first request; `None`: there is none.
     fn opened_mailbox_item(&self) -> Option<BrokerMailboxItem> {
         let certificate = self.tls.as_ref().and_then(|tls| tls.client_subject());
-        let arrival = self.endpoint.as_ref()?.connection_info(self.peer.ip(), certificate)?;
-        Some(BrokerMailboxItem::ConnectionOpened { connection: self.id, arrival })
+        let info = self.endpoint.as_ref()?.connection_info(self.peer.ip(), certificate)?;
+        Some(BrokerMailboxItem::ConnectionOpened { connection: self.id, info })
     }
 
     /// The splitter with the size limit for its next frame.

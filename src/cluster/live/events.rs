@@ -45,6 +45,7 @@ impl JsonEventEncoder {
         self.encode_each_with(|| cluster.fetch_topic_names(), events, emit);
     }
 
+    /// The same with any source of the topics' names.
     fn encode_each_with(
         &mut self,
         fetch_names: impl Fn() -> BTreeMap<TopicId, String>,
@@ -63,12 +64,14 @@ impl JsonEventEncoder {
                 // No broker knows its name yet when its first leaders are reported.
                 self.names.insert(*id, topic.clone());
             }
+
             let line = match &event.kind {
                 BrokerOrHostEvent::Broker(kind) => {
-                    broker_event_json((event.id, event.cause, event.at), kind, &|topic| {
+                    let topic_name = |topic| {
                         let known = self.names.get(&topic).or_else(|| self.previous_names.get(&topic));
                         known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
-                    })
+                    };
+                    broker_event_json(event.id, event.cause, event.at, kind, &topic_name)
                 }
                 BrokerOrHostEvent::Host(host) => Some(host_event_json(event.id, event.cause, event.at, host)),
             };
@@ -76,24 +79,29 @@ impl JsonEventEncoder {
                 break;
             }
         }
+
         self.names.extend(fetched.into_inner().into_iter().flatten());
     }
 }
 
 /// The line of an event that has this id and cause, and when it was; `None` if it is only progress. `topic_name` knows the topics.
 fn broker_event_json<'n>(
-    (id, cause, at): (CausalEventId, Option<CausalEventId>, Instant),
+    id: CausalEventId,
+    cause: Option<CausalEventId>,
+    at: Instant,
     kind: &EventKind,
     topic_name: &dyn Fn(TopicId) -> Option<&'n str>,
 ) -> Option<Value> {
     if !kind.is_state_change() {
         return None;
     }
+
     let (name, mut line) = name_and_fields(kind, topic_name);
     line["at_ms"] = json!(at.as_millis());
     line["broker"] = broker_id_json(id);
     line["event"] = json!(name);
     line["id"] = event_id_json(id);
+
     // A rebalance has its cause as text.
     if let (Some(cause), None) = (cause, line.get("cause")) {
         line["cause"] = event_id_json(cause);
@@ -113,6 +121,7 @@ pub fn host_event_json(
     let mut line = json!({
         "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id), "what": legacy_what_field(event),
     });
+
     if let Some(cause) = cause {
         line["cause"] = event_id_json(cause);
     }
@@ -129,8 +138,8 @@ fn host_event_name_and_fields(event: &HostHistoryEvent) -> (&'static str, Value)
         HostHistoryEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
         HostHistoryEvent::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
         HostHistoryEvent::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
-        HostHistoryEvent::BrokerEnded { broker, reason: how } => {
-            let (how, reason) = match how {
+        HostHistoryEvent::BrokerEnded { broker, reason } => {
+            let (how, reason) = match reason {
                 BrokerExitReason::Stopped => ("stopped", None),
                 BrokerExitReason::Killed => ("killed", None),
                 BrokerExitReason::PowerLost => ("power_lost", None),
@@ -168,8 +177,8 @@ fn legacy_what_field(event: &HostHistoryEvent) -> String {
         HostHistoryEvent::BrokerStarting { broker } => ("BrokerStarting", format!("broker: {}", id(broker))),
         HostHistoryEvent::BrokerRunning { broker } => ("BrokerRunning", format!("broker: {}", id(broker))),
         HostHistoryEvent::BrokerStopping { broker } => ("BrokerStopping", format!("broker: {}", id(broker))),
-        HostHistoryEvent::BrokerEnded { broker, reason: how } => {
-            let how = match how {
+        HostHistoryEvent::BrokerEnded { broker, reason } => {
+            let how = match reason {
                 BrokerExitReason::Stopped => "Stopped".to_owned(),
                 BrokerExitReason::Killed => "Killed".to_owned(),
                 BrokerExitReason::PowerLost => "PowerLost".to_owned(),
@@ -254,15 +263,16 @@ pub fn format_data_loss(event: &Value) -> Option<String> {
         (Some(from), Some(until)) => format!("offsets {from} to {}", until - 1),
         (from, _) => format!("offsets from {} on", from.unwrap_or(0)),
     };
-    let verb =
-        |certain: &'static str, perhaps: &'static str| if event["is_certain"] == true { certain } else { perhaps };
+    let is_certain = event["is_certain"] == true;
     let reason = event["reason"].as_str().unwrap_or_default();
+
     match event["event"].as_str()? {
         "log_damaged" => {
-            Some(format!("broker {broker} {} {} of {partition}: {reason}", verb("lacks", "may lack"), offsets()))
+            let lacks = if is_certain { "lacks" } else { "may lack" };
+            Some(format!("broker {broker} {lacks} {} of {partition}: {reason}", offsets()))
         }
         "leads_with_loss" => {
-            let are = verb("are", "may be");
+            let are = if is_certain { "are" } else { "may be" };
             Some(format!("{} of {partition} {are} lost: no other replica is complete", offsets()))
         }
         "store_damaged" => Some(format!("the store of broker {broker} is damaged: {reason}")),
@@ -283,6 +293,11 @@ mod tests {
         Instant::from_millis(412),
     );
 
+    fn line_of<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Option<&'n str>) -> Option<Value> {
+        let (id, cause, at) = HEAD;
+        broker_event_json(id, cause, at, kind, topic_name)
+    }
+
     #[test]
     fn an_event_is_a_json_line_with_topic_names() {
         let orders = TopicId(Uuid::from_u128(7));
@@ -297,9 +312,9 @@ mod tests {
             "at_ms": 412, "broker": 1, "event": "leader_elected", "id": "1:17", "cause": "0:3",
             "partition": "orders-0", "leader": 3, "leader_epoch": 4, "reason": "in_sync",
         });
-        assert_eq!(broker_event_json(HEAD, &kind, &names), Some(expected));
+        assert_eq!(line_of(&kind, &names), Some(expected));
         let deleted = EventKind::NotEnoughReplicas { partition: PartitionId::new(TopicId(Uuid::from_u128(8)), 1) };
-        let line = broker_event_json(HEAD, &deleted, &names).expect("a fact");
+        let line = line_of(&deleted, &names).expect("a fact");
         assert_eq!(line["partition"], json!(format!("{}-1", Uuid::from_u128(8).simple())));
     }
 
@@ -335,12 +350,12 @@ mod tests {
         let group = "billing".to_owned();
         let cause = "a member joined".to_owned();
         let kind = EventKind::Group(GroupCoordinatorEvent::Rebalancing { group, generation: 2, cause });
-        assert_eq!(broker_event_json(HEAD, &kind, &|_| None).expect("a fact")["cause"], json!("a member joined"));
+        assert_eq!(line_of(&kind, &|_| None).expect("a fact")["cause"], json!("a member joined"));
     }
 
     #[test]
     fn progress_is_not_written() {
-        assert_eq!(broker_event_json(HEAD, &EventKind::MetadataCommitted { offset: 3 }, &|_| None), None);
+        assert_eq!(line_of(&EventKind::MetadataCommitted { offset: 3 }, &|_| None), None);
     }
 
     #[test]

@@ -6,6 +6,7 @@
 //! Not here: the commands and their replies (`cluster/common/execute`), and the brokers' processes (`supervisor.rs`).
 
 use crate::ack_audit::AUDIT_TIMEOUT;
+use crate::clock::NORMAL_SPEED;
 use crate::handle::LiveCluster;
 use crate::history::BrokerExitReason;
 use crate::status::BrokerThreadLifecycleState;
@@ -45,6 +46,16 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 const RATES_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How often a predicate is checked while no event arrives.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// The lowest speed of a live cluster, in thousandths of real time.
+const MIN_SPEED: u32 = 100;
+
+/// The result of one check of [`LiveCluster::poll_until`].
+struct Polled<T> {
+    /// Whether the polling ends.
+    is_done: bool,
+    /// What is returned if this check is the last one.
+    value: T,
+}
 
 impl LiveCluster {
     /// Executes a command, and blocks until it is done.
@@ -53,32 +64,37 @@ impl LiveCluster {
         if command.needs_running_clock() && supervisor.host.clock.is_paused() {
             return CommandError::Paused.into();
         }
+
         let mut host = self.clone();
         let command = match resolve_selector(command, |selector| host.resolve_brokers(selector)) {
             Ok(command) => command,
             Err(reason) => return Reply::failed(reason),
         };
+
         let started_at = supervisor.host.clock.now();
         let ExecutedCommand { reply, opposite } = execute_undoable(&mut host, &command);
         if matches!(command, Command::Status { .. }) {
             let url = supervisor.host.lock_observer().observer.http_url().map(str::to_owned);
             return with_http_url(reply, url.as_deref());
         }
+
         if !reply.is_success() {
             return reply;
         }
         if !command.is_query() {
-            let so_far = |moment: kafkarium_base::time::Instant| Duration::from_millis(moment.as_millis());
-            let ended_at = so_far(supervisor.host.clock.now());
-            supervisor.lock_commands().record_command(CommandHistoryEntry {
-                started_at: so_far(started_at),
-                ended_at,
+            let since_start = |moment: kafkarium_base::time::Instant| Duration::from_millis(moment.as_millis());
+            let entry = CommandHistoryEntry {
+                started_at: since_start(started_at),
+                ended_at: since_start(supervisor.host.clock.now()),
+                // `undo` is recorded as the command that it has executed.
                 command: opposite.unwrap_or(command).redacted(),
-            });
+            };
+            supervisor.lock_commands().record_command(entry);
         }
         reply
     }
 
+    /// The contents of a recording's file, up to the present state of all groups.
     pub(super) fn encode_recording(&self) -> Result<Vec<u8>, String> {
         self.inner.refresh_group_snapshots(None);
         let recording = self.inner.host.lock_observer().recording();
@@ -87,6 +103,7 @@ impl LiveCluster {
             .to_bytes()
     }
 
+    /// The observer's events as JSON, up to now.
     pub(super) fn recent_events(&self) -> Result<Vec<Value>, String> {
         self.inner.refresh_group_snapshots(Some(Vec::new()));
         Ok(self.inner.host.lock_observer().observer.event_log_json())
@@ -108,6 +125,7 @@ impl LiveCluster {
         if watching.is_none() {
             self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         }
+
         let controller = self.inner.host.lock_observer().observer.active_controller();
         let servers = self.inner.internal_bootstrap_preferring(controller);
         TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())
@@ -120,22 +138,22 @@ impl LiveCluster {
     }
 
     fn execute_speed(&self, permille: u32) -> Reply {
-        if !(100..=1_000).contains(&permille) {
+        if !(MIN_SPEED..=NORMAL_SPEED).contains(&permille) {
             return Reply::unavailable("a live cluster runs at 1 to 0.1: slower worlds are simulated ones");
         }
         self.inner.set_speed(permille);
         Reply::success(format!("Time runs at {}.", f64::from(permille) / 1_000.0))
     }
 
-    /// Checks the cluster until a condition holds, for `within` at most.
-    fn poll_until<T>(&self, within: Duration, mut check: impl FnMut(&LiveCluster) -> (bool, T)) -> T {
+    /// Checks the cluster until `check` is done, for `within` at most, and at least once. Returns the last value.
+    fn poll_until<T>(&self, within: Duration, mut check: impl FnMut(&LiveCluster) -> Polled<T>) -> T {
         let until = Instant::now() + within;
         let mut version = self.inner.host.history.change_count();
         loop {
-            let (is_done, found) = check(self);
+            let Polled { is_done, value } = check(self);
             let left = until.saturating_duration_since(Instant::now());
             if is_done || left.is_zero() {
-                return found;
+                return value;
             }
             version = self.inner.host.history.wait_for_change(version, left.min(POLL_INTERVAL));
         }
@@ -165,6 +183,7 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        // A role that is elected may be vacant for a moment, so the command waits for it.
         let is_elected = match selector {
             BrokerSelector::Controller | BrokerSelector::CoordinatorOf(_) => true,
             BrokerSelector::LeaderOf(partition) => {
@@ -178,6 +197,7 @@ impl ClusterCommandHost for LiveCluster {
             | BrokerSelector::Killed => false,
         };
         let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
+
         let ids = self.poll_until(timeout, |cluster| {
             match selector {
                 BrokerSelector::Ids(_) => {}
@@ -186,7 +206,8 @@ impl ClusterCommandHost for LiveCluster {
                 _ => cluster.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS),
             }
             let found = cluster.inner.host.lock_observer().observer.resolve_brokers(selector);
-            (found.is_ok() || cluster.inner.host.clock.is_paused(), found)
+            // No election ends while time is paused.
+            Polled { is_done: found.is_ok() || cluster.inner.host.clock.is_paused(), value: found }
         })?;
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
     }
@@ -218,15 +239,17 @@ impl ClusterCommandHost for LiveCluster {
     fn diagnose(&mut self, needs_trends: bool) -> Option<ClusterDiagnosisReport> {
         let is_watched = self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
         // Without a console, nothing has sampled offsets and I/O yet.
+        let sampling_time = if is_watched || !needs_trends { Duration::ZERO } else { LAG_TREND };
+
         let started_at = Instant::now();
-        Some(self.poll_until(if is_watched || !needs_trends { Duration::ZERO } else { LAG_TREND }, |cluster| {
+        let report = self.poll_until(sampling_time, |cluster| {
             cluster.inner.refresh_group_snapshots(None);
             let observer = &cluster.inner.host.lock_observer().observer;
-            (
-                started_at.elapsed().as_millis() > STALL_TREND_MS.into() && !observer.any_group_has_lag(),
-                observer.diagnosis_report(),
-            )
-        }))
+            // Without lag, only the shorter trend of stalls is needed.
+            let has_stall_trend = started_at.elapsed().as_millis() > STALL_TREND_MS.into();
+            Polled { is_done: has_stall_trend && !observer.any_group_has_lag(), value: observer.diagnosis_report() }
+        });
+        Some(report)
     }
 
     fn brokers_with_full_disk(&mut self) -> Vec<BrokerId> {
@@ -238,8 +261,8 @@ impl ClusterCommandHost for LiveCluster {
     fn pipeline_graph(&mut self) -> PipelineGraph {
         self.poll_until(RATES_TIMEOUT, |cluster| {
             cluster.inner.refresh_group_snapshots(None);
-            let watch = cluster.inner.host.lock_observer();
-            (watch.observer.has_client_rates(), watch.observer.pipeline_graph(0))
+            let observer = &cluster.inner.host.lock_observer().observer;
+            Polled { is_done: observer.has_client_rates(), value: observer.pipeline_graph(0) }
         })
     }
 
@@ -260,7 +283,7 @@ impl ClusterCommandHost for LiveCluster {
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         self.poll_until(within, |cluster| {
             let result = cluster.clone().evaluate(predicate);
-            (result.holds, result)
+            Polled { is_done: result.holds, value: result }
         })
     }
 
@@ -279,7 +302,8 @@ impl ClusterCommandHost for LiveCluster {
 
     fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
         let directory = self.inner.lock_brokers().get(&id)?.member.directory;
-        Some((directory, self.inner.lock_manifest().initial_voters().contains_key(&id)))
+        let is_initial_voter = self.inner.lock_manifest().initial_voters().contains_key(&id);
+        Some((directory, is_initial_voter))
     }
 
     fn node_ids(&mut self) -> Vec<BrokerId> {
@@ -294,7 +318,7 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         let observer = &self.inner.host.lock_observer().observer;
         let cards = [observer.broker_cards(1), observer.controller_cards()].concat();
-        let listed = |card: &BrokerCard| BrokerListCommandRow {
+        let to_row = |card: &BrokerCard| BrokerListCommandRow {
             id: card.id,
             port: card.port,
             state: card.state.clone(),
@@ -302,7 +326,7 @@ impl ClusterCommandHost for LiveCluster {
             replicas: card.replicas,
             rack: card.rack.clone(),
         };
-        cards.iter().map(listed).collect()
+        cards.iter().map(to_row).collect()
     }
 
     fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode) {
@@ -401,10 +425,11 @@ impl ClusterCommandHost for LiveCluster {
     }
 
     fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool {
-        !self.poll_until(time, |cluster| {
+        let is_healed = self.poll_until(time, |cluster| {
             let is_healed = cluster.inner.lock_commands().heal_count > heals;
-            (is_healed, is_healed)
-        })
+            Polled { is_done: is_healed, value: is_healed }
+        });
+        !is_healed
     }
 
     fn interrupt_chaos(&mut self) {

@@ -61,18 +61,18 @@ pub(crate) struct ExtraListenerEndpoint {
 
 /// Every name and address that a client may use for a broker.
 fn certificate_hosts(options: &ClusterOptions) -> Vec<String> {
-    let here = ["localhost".to_owned(), Ipv4Addr::LOCALHOST.to_string(), Ipv6Addr::LOCALHOST.to_string()];
-    let secured = options.listeners.iter().filter(|one| one.is_secured());
-    let addresses = secured.map(|one| Some(one.listen.unwrap_or(options.listen).to_string()));
-    let configured = addresses.chain([options.advertise.clone()]);
-    let second = options.advertised_listener.as_ref().map(|name| name.host.clone());
-    let configured =
-        configured.flatten().chain(second).chain(options.listeners.iter().filter_map(|one| one.host.clone()));
-    let mut names = here.to_vec();
-    for name in configured
-        .filter(|name| name.parse::<IpAddr>().is_ok_and(|address| !address.is_unspecified()) || is_host_name(name))
-    {
-        if !names.contains(&name) {
+    let secured = options.listeners.iter().filter(|listener| listener.is_secured());
+    let configured = secured
+        .map(|listener| listener.listen.unwrap_or(options.listen).to_string())
+        .chain(options.advertise.clone())
+        .chain(options.advertised_listener.as_ref().map(|listener| listener.host.clone()))
+        .chain(options.listeners.iter().filter_map(|listener| listener.host.clone()));
+
+    let mut names = vec!["localhost".to_owned(), Ipv4Addr::LOCALHOST.to_string(), Ipv6Addr::LOCALHOST.to_string()];
+    for name in configured {
+        // No client connects to 0.0.0.0.
+        let is_specific_address = name.parse::<IpAddr>().is_ok_and(|address| !address.is_unspecified());
+        if (is_specific_address || is_host_name(&name)) && !names.contains(&name) {
             names.push(name);
         }
     }
@@ -141,9 +141,12 @@ impl ExtraListener {
         }
     }
 
+    /// The distance of a broker's port from the first one: the place of the last id in `port_order` that is not above
+    /// the broker's, and the difference of the two ids.
     fn port_index(&self, broker: BrokerId) -> u16 {
-        let before = (0..).zip(&self.port_order).filter(|(_, id)| **id <= broker).last();
-        before.and_then(|(index, id): (i32, _)| u16::try_from(index.saturating_add(broker.0 - id.0)).ok()).unwrap_or(0)
+        let nearest = (0_i32..).zip(&self.port_order).filter(|(_, id)| **id <= broker).last();
+        let Some((index, id)) = nearest else { return 0 };
+        u16::try_from(index.saturating_add(broker.0 - id.0)).unwrap_or(0)
     }
 
     /// The port of a broker that clients receive.
@@ -169,6 +172,7 @@ impl ExtraListener {
             address = reserved.address;
             self.lock_ports().entry(broker).or_default().reserved = Some(reserved);
         }
+
         let refused = |error| ClusterStartError::Listen { address, error };
         let bound = ports::bind(address).map_err(refused)?;
         self.lock_ports().entry(broker).or_default().port = bound.local_addr().map_err(refused)?.port();
@@ -191,6 +195,7 @@ impl ExtraListener {
         let ListenerSecurity { tls: Some(authority), options, names, .. } = self.security.as_ref()? else {
             return None;
         };
+
         let mut ports = self.lock_ports();
         let resolver = ports.entry(broker).or_default().cert_resolver.get_or_insert_with(|| {
             let name = format!("broker {broker}");

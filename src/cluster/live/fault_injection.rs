@@ -2,6 +2,7 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
+use crate::connection::CloseMode;
 use crate::history::HostHistoryEvent;
 use crate::mailbox::{BrokerMailboxItem, PriorityMailboxMessage};
 use crate::status::BrokerThreadLifecycleState;
@@ -38,6 +39,7 @@ impl Supervisor {
             FaultTarget::Messages => self.host.enable_fault_checks(),
             FaultTarget::Requests(api) => {
                 self.host.enable_fault_checks();
+                // A fetch that already waits at a broker fails too.
                 let now = self.host.clock.now();
                 for (id, slot) in self.lock_brokers().iter() {
                     for error in self.host.with_faults(|faults| faults.errors_for_waiting_fetches(*id, *api, now)) {
@@ -89,11 +91,11 @@ impl Supervisor {
     /// Lists the brokers that are down or suspended among the active faults.
     pub(super) fn observe_process_faults(&self) {
         let slots = self.lock_brokers();
-        let found = slots.iter().filter_map(|(id, slot)| match slot.status.phase() {
+        let faults_of_processes = slots.iter().filter_map(|(id, slot)| match slot.status.phase() {
             BrokerThreadLifecycleState::Ended(reason) => Some(Fault::Down(*id, reason.to_exit())),
             _ => slot.status.is_suspended().then_some(Fault::Suspended(*id)),
         });
-        let found = found.collect();
+        let found = faults_of_processes.collect();
         self.host.with_faults(|faults| faults.set_observed(found, self.host.clock.now()));
     }
 
@@ -105,8 +107,13 @@ impl Supervisor {
                 connections.extend(service.lock_connections().values().cloned());
             }
         }
-        connections.retain(|it| !it.is_closed() && it.client_id.get().is_some_and(|id| matches_id(pattern, id)));
-        connections.iter().for_each(|connection| connection.close(true));
+        connections.retain(|connection| {
+            !connection.is_closed() && connection.client_id.get().is_some_and(|id| matches_id(pattern, id))
+        });
+
+        for connection in &connections {
+            connection.close(CloseMode::Reset);
+        }
         if !connections.is_empty() {
             let command = ClientFaultCommand::Disconnect { client: pattern.to_owned(), broker: broker.map(Into::into) };
             self.emit(HostHistoryEvent::Note { text: Command::ClientFault(command).to_string() });
@@ -147,6 +154,8 @@ impl Supervisor {
         if self.options.durability == Durability::Memory {
             return Err("there are no files to damage in mode `memory`".to_owned());
         }
+
+        // A running broker has its files open, so its store has to damage them. `None`: the broker is down.
         let store = match self.lock_brokers().get(&id) {
             None => return Err(format!("there is no broker {id}")),
             Some(slot) if !is_broker_alive(slot) => None,
@@ -156,6 +165,7 @@ impl Supervisor {
             Some(store) => self.corrupt_running_broker(id, &store, partition, offset)?,
             None => self.corrupt_stopped_broker(id, partition, offset)?,
         };
+
         let text = format!("disk corrupt {id}");
         self.emit(HostHistoryEvent::FaultBegan {
             category: FaultCategory::DiskFault,
@@ -163,6 +173,7 @@ impl Supervisor {
             brokers: vec![id],
             ids: Vec::new(),
         });
+
         Ok(match damaged {
             Some(CorruptedBatch { topic, partition, base_offset }) => format!(
                 "On the disk of {id} the batch of {topic}-{partition} at offset {base_offset} is damaged: its next \
@@ -181,20 +192,16 @@ impl Supervisor {
         partition: Option<PartitionId>,
         offset: Option<i64>,
     ) -> Result<Option<CorruptedBatch>, String> {
-        let broker_state = self
-            .fetch_snapshots(&BTreeMap::from([(
-                id,
-                BrokerSnapshotScope { groups: Some(Vec::new()), ..BrokerSnapshotScope::default() },
-            )]))
-            .into_iter()
-            .find(|snapshot| snapshot.broker == id);
-        let broker_state = broker_state.ok_or_else(|| format!("broker {id} does not answer"))?;
-        let selected = broker_state
-            .replicas
-            .iter()
-            .filter(|replica| partition.is_none_or(|selected| selected == replica.partition));
-        let replica = selected.max_by_key(|replica| replica.size_bytes);
+        let scope = BrokerSnapshotScope { groups: Some(Vec::new()), ..BrokerSnapshotScope::default() };
+        let snapshots = self.fetch_snapshots(&BTreeMap::from([(id, scope)]));
+        let snapshot = snapshots.into_iter().find(|snapshot| snapshot.broker == id);
+        let snapshot = snapshot.ok_or_else(|| format!("broker {id} does not answer"))?;
+
+        let candidates =
+            snapshot.replicas.iter().filter(|replica| partition.is_none_or(|named| named == replica.partition));
+        let replica = candidates.max_by_key(|replica| replica.size_bytes);
         let replica = replica.ok_or_else(|| format!("broker {id} has no such replica"))?;
+
         let damaged = store.corrupt_flushed_batch(replica.log, offset).map_err(|error| error.to_string())?;
         if damaged.is_none() {
             if partition.is_some() {
@@ -202,7 +209,8 @@ impl Supervisor {
             }
             store.corrupt_journal_tail(replica.log);
         }
-        let topic = broker_state.image.topics.get(&replica.partition.topic).map_or("?", |topic| topic.name.as_str());
+
+        let topic = snapshot.image.topics.get(&replica.partition.topic).map_or("?", |topic| topic.name.as_str());
         let partition = replica.partition.partition;
         Ok(damaged.map(|base_offset| CorruptedBatch { topic: topic.to_owned(), partition, base_offset }))
     }
@@ -220,9 +228,9 @@ impl Supervisor {
         {
             return Ok(None);
         }
-        match kafkarium_storage::corrupt_flushed_batch(&directory, partition, offset)
-            .map_err(|error| error.to_string())?
-        {
+
+        let damaged = kafkarium_storage::corrupt_flushed_batch(&directory, partition, offset);
+        match damaged.map_err(|error| error.to_string())? {
             Some(damaged) => Ok(Some(damaged)),
             None => Err(format!("no such batch is flushed on the disk of {id}")),
         }

@@ -50,6 +50,7 @@ impl ClusterConnectionLimit {
             return None;
         }
         *last = Some(Instant::now());
+
         let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         Some(format!(
             "connections are refused: the limit of {files} open files allows no more; raise it with ulimit -n"
@@ -61,11 +62,14 @@ impl ClusterConnectionLimit {
 /// connections.
 pub(crate) fn raise_fd_limit() -> usize {
     let limit = getrlimit(Resource::Nofile);
-    for most in [limit.maximum, Some(limit.maximum.map_or(OPEN_MAX, |most| most.min(OPEN_MAX)))] {
-        if setrlimit(Resource::Nofile, Rlimit { current: most, ..limit }).is_ok() {
+    // macOS refuses a limit above `OPEN_MAX` even if it reports none, so that is the second attempt.
+    let capped = limit.maximum.map_or(OPEN_MAX, |maximum| maximum.min(OPEN_MAX));
+    for current in [limit.maximum, Some(capped)] {
+        if setrlimit(Resource::Nofile, Rlimit { current, ..limit }).is_ok() {
             break;
         }
     }
+
     getrlimit(Resource::Nofile).current.map_or(Semaphore::MAX_PERMITS, max_connections_for_fd_limit)
 }
 

@@ -13,8 +13,11 @@ pub(crate) const PERMIT_BYTES: usize = 1024;
 /// sends nothing does not delay others.
 #[derive(Debug, Clone)]
 pub(crate) struct RequestMemoryPool {
+    /// The budget of complete requests.
     units: Arc<Semaphore>,
+    /// The budget of announced frames.
     reservations: Arc<Semaphore>,
+    /// The size of each budget, in units of [`PERMIT_BYTES`].
     total: u32,
 }
 
@@ -30,7 +33,7 @@ impl RequestMemoryPool {
         self.units.available_permits() * PERMIT_BYTES >= bytes
     }
 
-    /// A frame larger than the budget takes all of it.
+    /// The units that a frame takes. One that is larger than the budget takes all of it.
     fn permits_for(&self, bytes: usize) -> u32 {
         u32::try_from(bytes.div_ceil(PERMIT_BYTES)).unwrap_or(u32::MAX).clamp(1, self.total)
     }
@@ -70,6 +73,7 @@ impl SocketReadPause {
     /// Waits until it is open.
     pub(crate) async fn wait_open(&self) {
         loop {
+            // Created before the check, so that an opening in between is not missed.
             let opened = self.opened.notified();
             if !self.is_closed() {
                 return;

@@ -28,6 +28,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+/// The topic of the schema registry has this many replicas, or one on each broker if there are fewer.
+const SCHEMAS_REPLICATION_FACTOR: usize = 3;
+
 /// Why a cluster is not ready.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
@@ -50,6 +53,33 @@ impl ClusterNotReadyError {
     /// Whether there is a cluster all the same: a broker has ended, and the others serve. It can be given a new disk.
     pub fn has_serving_brokers(&self) -> bool {
         self.is_final && self.any_serving
+    }
+}
+
+/// A node that does not serve.
+struct UnreadyBroker {
+    id: BrokerId,
+    phase: BrokerThreadLifecycleState,
+    is_suspended: bool,
+}
+
+impl UnreadyBroker {
+    fn has_ended(&self) -> bool {
+        matches!(self.phase, BrokerThreadLifecycleState::Ended(_))
+    }
+
+    /// Why it does not serve.
+    fn describe(&self) -> String {
+        let id = self.id;
+        match &self.phase {
+            BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message }) => {
+                format!("broker {id} crashed: {message}")
+            }
+            BrokerThreadLifecycleState::Ended(_) => format!("broker {id} is down"),
+            BrokerThreadLifecycleState::Starting => format!("broker {id} still recovers its log"),
+            BrokerThreadLifecycleState::Running if self.is_suspended => format!("broker {id} is suspended"),
+            BrokerThreadLifecycleState::Running => format!("broker {id} runs and is still fenced"),
+        }
     }
 }
 
@@ -88,7 +118,7 @@ impl LiveCluster {
     /// Where its options come from, and its listeners.
     pub fn start_notices(&self) -> Vec<String> {
         let options = &self.inner.options;
-        // An option or the data folder may have decided otherwise.
+        // The notice about controllers applies only if neither an option nor the data folder has chosen other voters.
         let has_voters = self.inner.lock_manifest().initial_voters().keys().eq(&options.controller_ids);
         let controllers = options.controllers_notice.iter().filter(|_| has_voters);
         options.notices.iter().chain(controllers).cloned().chain(options.listener_lines()).collect()
@@ -96,37 +126,51 @@ impl LiveCluster {
 
     /// What differs from its options: first because of the data folder, then because of the settings.
     pub fn start_warnings(&self) -> Vec<String> {
-        let inner = &self.inner;
-        let own_id = &inner.config.cluster_id;
-        let other_id = inner.options.cluster_id.as_ref().filter(|id| *id != own_id);
-        let other_id =
-            other_id.map(|id| format!("the cluster in the data folder keeps its id {own_id}: {id} has no effect"));
-        let ids: Vec<BrokerId> = inner.broker_ids();
-        let wanted = &inner.options.broker_ids;
-        let other_brokers = (!wanted.is_empty() && ids != *wanted).then(|| {
-            let ids = join_ids(&ids);
-            let wanted = join_ids(wanted);
-            format!(
-                "the cluster in the data folder keeps its brokers {ids}: for {wanted}, use --data DIR or --ephemeral"
-            )
-        });
-        let voters = inner.lock_manifest().initial_voters().len();
-        let fewer_voters = inner.options.controllers.filter(|wanted| usize::from(*wanted) > voters).map(|wanted| {
-            format!("the cluster in the data folder keeps its quorum of {voters}: for {wanted} voters, use --data DIR or --ephemeral")
-        });
-        let dedicated = inner.lock_manifest().controllers().len();
-        let wanted = inner.options.dedicated_controllers.or(inner.options.controllers.map(|_| 0));
-        let other_roles = wanted.filter(|wanted| usize::from(*wanted) != dedicated).map(|wanted| {
-let kept = format_counted_noun(dedicated, "dedicated controller");
-format!("the cluster in the data folder keeps its roles, with {kept}: for {wanted}, use --data DIR or --ephemeral")
-});
-        other_brokers
-            .or(other_roles)
-            .or(fewer_voters)
-            .into_iter()
-            .chain(other_id)
-            .chain(inner.options.start_warnings())
-            .collect()
+        // One difference in the nodes is enough, because all have the same remedy.
+        let other_brokers = self.other_brokers_warning();
+        let nodes = other_brokers.or_else(|| self.other_roles_warning()).or_else(|| self.fewer_voters_warning());
+        nodes.into_iter().chain(self.other_cluster_id_warning()).chain(self.inner.options.start_warnings()).collect()
+    }
+
+    fn other_cluster_id_warning(&self) -> Option<String> {
+        let own_id = &self.inner.config.cluster_id;
+        let wanted = self.inner.options.cluster_id.as_ref().filter(|id| *id != own_id)?;
+        Some(format!("the cluster in the data folder keeps its id {own_id}: {wanted} has no effect"))
+    }
+
+    fn other_brokers_warning(&self) -> Option<String> {
+        let ids = self.inner.broker_ids();
+        let wanted = &self.inner.options.broker_ids;
+        if wanted.is_empty() || ids == *wanted {
+            return None;
+        }
+
+        let ids = join_ids(&ids);
+        let wanted = join_ids(wanted);
+        Some(format!(
+            "the cluster in the data folder keeps its brokers {ids}: for {wanted}, use --data DIR or --ephemeral"
+        ))
+    }
+
+    fn other_roles_warning(&self) -> Option<String> {
+        let options = &self.inner.options;
+        let dedicated = self.inner.lock_manifest().controllers().len();
+        // A number of voters alone asks for no dedicated controller.
+        let wanted = options.dedicated_controllers.or(options.controllers.map(|_| 0));
+        let wanted = wanted.filter(|wanted| usize::from(*wanted) != dedicated)?;
+
+        let kept = format_counted_noun(dedicated, "dedicated controller");
+        Some(format!(
+            "the cluster in the data folder keeps its roles, with {kept}: for {wanted}, use --data DIR or --ephemeral"
+        ))
+    }
+
+    fn fewer_voters_warning(&self) -> Option<String> {
+        let voters = self.inner.lock_manifest().initial_voters().len();
+        let wanted = self.inner.options.controllers.filter(|wanted| usize::from(*wanted) > voters)?;
+        Some(format!(
+            "the cluster in the data folder keeps its quorum of {voters}: for {wanted} voters, use --data DIR or --ephemeral"
+        ))
     }
 
     /// `HOST:PORT,…` as a client wants it.
@@ -166,7 +210,8 @@ format!("the cluster in the data folder keeps its roles, with {kept}: for {wante
     /// # Errors
     /// If the operating system gives no thread.
     pub fn open_schema_registry(&self) -> io::Result<Arc<SchemaRegistry>> {
-        let replicas = i16::try_from(self.inner.broker_ids().len().min(3)).expect("a small number");
+        let replicas = self.inner.broker_ids().len().min(SCHEMAS_REPLICATION_FACTOR);
+        let replicas = i16::try_from(replicas).expect("a small number");
         SchemaRegistry::open(&self.inner.internal_bootstrap_servers(), replicas).map(Arc::new)
     }
 
@@ -193,33 +238,31 @@ format!("the cluster in the data folder keeps its roles, with {kept}: for {wante
     /// # Errors
     /// Which brokers are not ready and why, after `limit`, or as soon as all of those have ended.
     pub fn wait_ready(&self, limit: Duration) -> Result<(), ClusterNotReadyError> {
-        let find_unready = || {
-            let slots = self.inner.lock_brokers();
-            let unready = slots.iter().filter(|(_, slot)| !slot.status.is_serving());
-            unready.map(|(id, slot)| (*id, slot.status.phase(), slot.status.is_suspended())).collect::<Vec<_>>()
-        };
-        let has_ended = |(_, phase, _): &(BrokerId, BrokerThreadLifecycleState, bool)| {
-            matches!(phase, BrokerThreadLifecycleState::Ended(_))
-        };
-        self.inner.wait_until(limit, || find_unready().iter().all(has_ended));
-        let unready = find_unready();
-        let is_final = unready.iter().all(has_ended);
-        let any_serving = self.inner.broker_ids().iter().any(|id| unready.iter().all(|(other, ..)| other != id));
-        let describe = |(id, phase, is_suspended): &(BrokerId, BrokerThreadLifecycleState, bool)| match phase {
-            BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message }) => {
-                format!("broker {id} crashed: {message}")
-            }
-            BrokerThreadLifecycleState::Ended(_) => format!("broker {id} is down"),
-            BrokerThreadLifecycleState::Starting => format!("broker {id} still recovers its log"),
-            BrokerThreadLifecycleState::Running if *is_suspended => format!("broker {id} is suspended"),
-            BrokerThreadLifecycleState::Running => format!("broker {id} runs and is still fenced"),
-        };
-        let reasons: Vec<String> = unready.iter().map(describe).collect();
-        if reasons.is_empty() {
-            Ok(())
-        } else {
-            Err(ClusterNotReadyError { reason: reasons.join("; "), is_final, any_serving })
+        self.inner.wait_until(limit, || self.unready_brokers().iter().all(UnreadyBroker::has_ended));
+        let unready = self.unready_brokers();
+        if unready.is_empty() {
+            return Ok(());
         }
+
+        let reasons: Vec<String> = unready.iter().map(UnreadyBroker::describe).collect();
+        let is_serving = |id: &BrokerId| unready.iter().all(|broker| broker.id != *id);
+        Err(ClusterNotReadyError {
+            reason: reasons.join("; "),
+            is_final: unready.iter().all(UnreadyBroker::has_ended),
+            any_serving: self.inner.broker_ids().iter().any(is_serving),
+        })
+    }
+
+    fn unready_brokers(&self) -> Vec<UnreadyBroker> {
+        let slots = self.inner.lock_brokers();
+        let unready = slots.iter().filter(|(_, slot)| !slot.status.is_serving());
+        unready
+            .map(|(id, slot)| UnreadyBroker {
+                id: *id,
+                phase: slot.status.phase(),
+                is_suspended: slot.status.is_suspended(),
+            })
+            .collect()
     }
 
     /// Whether a start makes progress: a broker recovers its logs, or the metadata has changed since the event
@@ -227,12 +270,12 @@ format!("the cluster in the data folder keeps its roles, with {kept}: for {wante
     pub fn poll_startup_progress(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
-        let recovers =
+
+        let is_recovering =
             self.inner.lock_brokers().values().any(|slot| slot.status.phase() == BrokerThreadLifecycleState::Starting);
-        recovers
-            || events
-                .iter()
-                .any(|event| matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_startup_progress(kind)))
+        let is_progress =
+            |event: &ClusterEvent| matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_startup_progress(kind));
+        is_recovering || events.iter().any(is_progress)
     }
 
     /// Events after a number (0: all that are kept), oldest first, and whether some in between are no longer kept.
@@ -258,6 +301,8 @@ format!("the cluster in the data folder keeps its roles, with {kept}: for {wante
                 command: Command::Demo,
             });
         }
+
+        // The reason of a failure is a warning too.
         let warning = started.unwrap_or_else(Some)?;
         self.inner.host.emit(HostHistoryEvent::Warning { text: warning.clone() });
         Some(warning)
@@ -266,8 +311,11 @@ format!("the cluster in the data folder keeps its roles, with {kept}: for {wante
     /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.
     pub(crate) fn fetch_topic_names(&self) -> BTreeMap<TopicId, String> {
         let ids: Vec<BrokerId> = self.inner.lock_brokers().keys().copied().collect();
-        let none = BrokerSnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
-        let snapshots = self.inner.fetch_snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());
+        let metadata_only =
+            BrokerSnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
+        let scopes = ids.into_iter().map(|id| (id, metadata_only.clone())).collect();
+        let snapshots = self.inner.fetch_snapshots(&scopes);
+
         let topics = snapshots.iter().flat_map(|snapshot| snapshot.image.topics.iter());
         topics.map(|(id, topic)| (*id, topic.name.clone())).collect()
     }

@@ -86,6 +86,7 @@ pub enum HostHistoryEvent {
     Note { text: String },
 }
 
+/// What a [`ClusterEvent`] reports.
 #[derive(Debug, Clone, PartialEq)]
 pub enum BrokerOrHostEvent {
     /// An event of a broker.
@@ -183,13 +184,16 @@ impl LiveClusterEventHistory {
     pub(crate) fn wait_for_change(&self, last_version: u64, limit: Duration) -> u64 {
         let buffer = self.lock();
         let waited = self.changed.wait_timeout_while(buffer, limit, |buffer| buffer.version == last_version);
-        waited.unwrap_or_else(PoisonError::into_inner).0.version
+        let (buffer, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        buffer.version
     }
 
     /// Events after a number, oldest first, and whether some in between are no longer kept.
     pub(crate) fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         let buffer = self.lock();
-        (buffer.events.events_after(number).cloned().collect(), buffer.events.missed_count_after(number) > 0)
+        let events = buffer.events.events_after(number).cloned().collect();
+        let has_gap = buffer.events.missed_count_after(number) > 0;
+        (events, has_gap)
     }
 }
 

@@ -128,6 +128,7 @@ impl LiveHostState {
     /// Reports an event of the host, with its cause.
     pub(crate) fn emit_with_cause(&self, event: HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut observer = self.lock_observer();
+        // The observer gets the earlier events of brokers first, to keep the order of the history.
         observer.observe_new_events(&self.clock, &self.history, None);
         let id = observer.on_host_event(&event, cause);
         self.history.add_host_event(id, self.clock.now(), cause, event);
@@ -146,21 +147,23 @@ impl LiveHostState {
         peers.running.insert(broker, mailbox);
     }
 
-    /// Removes a broker that has ended. With a reset the others notice at once, and its messages in flight are lost.
-    pub(crate) fn remove_broker(&self, broker: BrokerId, with_reset: bool, cause: Option<CausalEventId>) {
+    /// Removes a broker that has ended; its messages in flight are lost. If its machine has power, that resets the
+    /// connections, so the other brokers notice at once.
+    pub(crate) fn remove_broker(&self, broker: BrokerId, has_power: bool, cause: Option<CausalEventId>) {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         if peers.running.remove(&broker).is_none() {
             return;
         }
-        if !with_reset {
+        if !has_power {
             peers.without_power.insert(broker);
         }
         let others: Vec<Arc<BrokerMailbox>> = peers.running.values().cloned().collect();
         drop(peers);
+
         self.lock_faults().links.reset_broker_connections(broker);
         for other in others {
             drop(other.take_delayed_from(broker));
-            if with_reset {
+            if has_power {
                 other.push(BrokerMailboxItem::LinkDown { peer: broker, cause });
             }
         }
@@ -180,25 +183,29 @@ impl LiveHostState {
 
     /// A broker sends a message to another.
     pub(crate) fn send_to_peer(&self, from: BrokerId, to: BrokerId, message: PeerMessage) {
-        let key = self.wire.is_enabled().then(|| {
+        let capture_key = self.wire.is_enabled().then(|| {
             self.wire.record_peer_sent(self.clock.now(), from, to, &message);
             peer_message_key(from, to, &message)
         });
+
         let Some(mailbox) = self.mailbox(to) else {
-            self.record_lost_message(key, from, "no listener");
+            self.record_lost_message(capture_key, from, "no listener");
             return self.refuse_peer_connection(from, to);
         };
         if !self.has_faults.load(Ordering::Acquire) {
             return mailbox.push_peer_message(from, message, &self.clock);
         }
+
         let now = self.clock.now();
         let mut guard = self.lock_faults();
         let LiveFaults { faults, links, rng } = &mut *guard;
         if links.are_all_links_healthy(now) && faults.message_rule_count(now) == 0 {
+            // The last fault has ended, so later messages take the path without this lock.
             self.has_faults.store(false, Ordering::Release);
         }
+
         if faults.take_peer_drop(from, &message) {
-            return self.record_lost_message(key, from, "lost on the link");
+            return self.record_lost_message(capture_key, from, "lost on the link");
         }
         // Under the lock, so that two messages of a link keep their order.
         match links.decide_delivery((from, to), message, now, rng) {
@@ -206,18 +213,23 @@ impl LiveHostState {
             LinkDeliveryDecision::At(at, message) | LinkDeliveryDecision::Overtaken(at, message) => {
                 mailbox.push_delayed(at, BrokerMailboxItem::Peer { from, message })
             }
-            LinkDeliveryDecision::Held => key.into_iter().for_each(|key| self.wire.record_peer_held(now, from, key)),
-            LinkDeliveryDecision::Lost => self.record_lost_message(key, from, "lost on the link"),
+            LinkDeliveryDecision::Held => {
+                if let Some(key) = capture_key {
+                    self.wire.record_peer_held(now, from, key);
+                }
+            }
+            LinkDeliveryDecision::Lost => self.record_lost_message(capture_key, from, "lost on the link"),
         }
     }
 
     /// Refuses a connection, because there is no process. The machine does so if it has power and the links let it.
     fn refuse_peer_connection(&self, from: BrokerId, to: BrokerId) {
-        let is_stopped = |link| self.lock_faults().links.faults(link).is_blocked();
+        let is_blocked = |link| self.lock_faults().links.faults(link).is_blocked();
         let has_faults = self.has_faults.load(Ordering::Acquire);
-        if has_faults && (is_stopped((from, to)) || is_stopped((to, from))) {
+        if has_faults && (is_blocked((from, to)) || is_blocked((to, from))) {
             return;
         }
+
         let peers = self.peer_mailboxes();
         if !peers.without_power.contains(&to)
             && let Some(sender) = peers.running.get(&from)
@@ -226,6 +238,7 @@ impl LiveHostState {
         }
     }
 
+    /// Shows a message as lost on the Wire screen. `key` is `None` while no messages are captured.
     fn record_lost_message(&self, key: Option<InFlightMessageKey>, from: BrokerId, reason: &'static str) {
         if let Some(key) = key {
             self.wire.record_peer_lost(self.clock.now(), from, key, reason);
@@ -288,22 +301,25 @@ impl LiveHostState {
         if !self.has_faults.load(Ordering::Acquire) {
             return None;
         }
+
         let LiveFaults { faults, rng, .. } = &mut *self.lock_faults();
         let applies = |chosen: &ChosenError| InjectedError::from(chosen).applies_to(broker, header.version, request);
-        faults
-            .take_error((broker.config().broker, header), applies, self.clock.now(), rng)
-            .as_ref()
-            .map(InjectedError::from)
+        let chosen = faults.take_error((broker.config().broker, header), applies, self.clock.now(), rng);
+        chosen.as_ref().map(InjectedError::from)
     }
 
     pub(crate) fn lock_request_counts(&self) -> MutexGuard<'_, ClientRequestCounts> {
         self.request_counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether a client's message has to be dropped. `by` is the broker that receives the request or sends the
-    /// response.
-    pub(crate) fn consume_client_drop_rule(&self, by: BrokerId, is_response: bool, api: &str) -> bool {
-        self.has_faults.load(Ordering::Acquire) && self.lock_faults().faults.take_drop(by, is_response, api)
+    /// Whether a fault drops a client's request to a broker. If so, the fault counts it.
+    pub(crate) fn take_request_drop(&self, receiver: BrokerId, api: &str) -> bool {
+        self.has_faults.load(Ordering::Acquire) && self.lock_faults().faults.take_drop(receiver, false, api)
+    }
+
+    /// Whether a fault drops a broker's response to a client. If so, the fault counts it.
+    pub(crate) fn take_response_drop(&self, sender: BrokerId, api: &str) -> bool {
+        self.has_faults.load(Ordering::Acquire) && self.lock_faults().faults.take_drop(sender, true, api)
     }
 
     /// When a frame of this size between a broker and a client arrives if it is sent now.
@@ -324,13 +340,16 @@ impl LiveHostState {
     /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and receiver.
     pub(crate) fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
         let peers = self.peer_mailboxes();
-        let received = |(to, mailbox): (&BrokerId, &Arc<BrokerMailbox>)| (*to, mailbox.received_traffic());
-        let received: Vec<_> = peers.running.iter().map(received).collect();
+        let received: Vec<_> = peers.running.iter().map(|(to, mailbox)| (*to, mailbox.received_traffic())).collect();
         drop(peers);
-        received
-            .into_iter()
-            .flat_map(|(to, received)| received.into_iter().map(move |(from, passed)| ((from, to), passed)))
-            .collect()
+
+        let mut traffic = BTreeMap::new();
+        for (to, by_sender) in received {
+            for (from, passed) in by_sender {
+                traffic.insert((from, to), (passed.messages, passed.bytes));
+            }
+        }
+        traffic
     }
 
     pub(crate) fn with_link_faults<R>(&self, inspect: impl FnOnce(&LinkFaultTable) -> R) -> R {

@@ -28,6 +28,7 @@ impl LiveCluster {
                 config,
                 if_not_exists: false,
             });
+
             // Each has a timeout of its own.
             let mut transport = TcpTransport::new(&self.internal_bootstrap_servers(), "kafkarium")?;
             if let Some(Reply::Failed { reason, error_code, .. }) = kafkarium_admin::run(&create, &mut transport)

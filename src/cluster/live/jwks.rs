@@ -70,11 +70,14 @@ pub(crate) fn start_refresh(
     let refresh_ms = config.properties.get("sasl.oauthbearer.jwks.endpoint.refresh.ms").and_then(|ms| ms.parse().ok());
     let interval = Duration::from_millis(refresh_ms.unwrap_or(REFRESH_MS));
     let backoff = MIN_INTERVAL.min(interval);
+
     let (refresh, requests) = sync_channel(1);
     keys.refresh.get_or_init(|| refresh);
+
     let keys = Arc::downgrade(keys);
     let config = config.clone();
     let run = move || {
+        // An interval consists of this wait, which a refused login can end, and the backoff, which nothing shortens.
         while requests.recv_timeout(interval - backoff) != Err(RecvTimeoutError::Disconnected) {
             match (jwks::load_validator(&config), keys.upgrade()) {
                 (Ok(loaded), Some(keys)) => {

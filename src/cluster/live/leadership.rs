@@ -36,16 +36,16 @@ impl LiveCluster {
     /// Waits until every partition has a leader, or no more of them get one. Where there are thousands that takes a moment longer than
     /// [`LiveCluster::wait_ready`].
     pub fn wait_for_leaders(&self) {
-        let leaderless = || self.query_metadata(count_leaderless).unwrap_or(0);
-        let mut left = leaderless();
-        let mut since = Instant::now();
-        while left > 0 && since.elapsed() < SETTLED_AFTER {
+        let count = || self.query_metadata(count_leaderless).unwrap_or(0);
+        let mut leaderless = count();
+        let mut last_progress = Instant::now();
+        while leaderless > 0 && last_progress.elapsed() < SETTLED_AFTER {
             // Each new leader is an event. Checking all partitions after each one would slow the brokers down.
             std::thread::sleep(FAST_POLL_INTERVAL);
-            let now = leaderless();
-            if now < left {
-                left = now;
-                since = Instant::now();
+            let current = count();
+            if current < leaderless {
+                leaderless = current;
+                last_progress = Instant::now();
             }
         }
     }
@@ -61,9 +61,11 @@ impl LiveCluster {
             let slots = self.inner.lock_brokers();
             Arc::clone(&slots.values().find(|slot| slot.status.is_serving() && slot.address.is_some())?.mailbox)
         };
-        mailbox
-            .send_control(PriorityMailboxMessage::Inspect(Box::new(respond)))
-            .then(|| response.recv_timeout(RESPONSE_TIMEOUT).ok())?
+
+        if !mailbox.send_control(PriorityMailboxMessage::Inspect(Box::new(respond))) {
+            return None;
+        }
+        response.recv_timeout(RESPONSE_TIMEOUT).ok()
     }
 
     /// Restores the preferred leaders of a cluster that has just started, as soon as every replica is in sync. It does nothing while time is paused, and gives
@@ -71,19 +73,22 @@ impl LiveCluster {
     pub fn spawn_preferred_leader_restore(&self) -> Option<JoinHandle<()>> {
         let inner = Arc::downgrade(&self.inner);
         let until = Instant::now() + RESTORE_TIMEOUT;
-        let mut last_seen = self.events_after(0).0.last().map_or(0, |event| event.number);
-        let waiting = move || {
+        let (events, _) = self.events_after(0);
+        let mut last_seen = events.last().map_or(0, |event| event.number);
+
+        let restore = move || {
             while let Some(cluster) = Weak::upgrade(&inner).map(|inner| LiveCluster { inner })
                 && Instant::now() < until
                 && !cluster.poll_broker_ended(&mut last_seen)
                 && !cluster.try_restore_preferred_leaders()
             {
+                // A handle that is kept during the sleep would delay the end of the cluster.
                 drop(cluster);
                 std::thread::sleep(POLL_INTERVAL);
             }
         };
         // Without a thread, the controller's periodic check does it later.
-        std::thread::Builder::new().name("leadership".to_owned()).spawn(waiting).ok()
+        std::thread::Builder::new().name("leadership".to_owned()).spawn(restore).ok()
     }
 
     /// Whether a broker has ended since the event `last_seen`, which is updated.
@@ -93,7 +98,7 @@ impl LiveCluster {
         events.iter().any(|event| matches!(event.kind, BrokerOrHostEvent::Host(HostHistoryEvent::BrokerEnded { .. })))
     }
 
-    /// Asks the controller to elect them. Returns whether it was asked.
+    /// Asks the controller to elect the preferred leaders of partitions. Returns whether it was asked for all of them.
     fn request_preferred_election(&self, partitions: &[PartitionArg]) -> bool {
         let elect = |partitions: &[PartitionArg]| {
             let command = Command::Elect(ElectCommand::Preferred { partitions: partitions.to_vec() });
@@ -104,12 +109,12 @@ impl LiveCluster {
         partitions.chunks(ELECTION_BATCH_SIZE).all(elect)
     }
 
+    /// Requests the election if every replica is in sync and time runs. Returns whether it was requested.
     fn try_restore_preferred_leaders(&self) -> bool {
         let imbalanced =
             self.query_metadata(|image| is_fully_in_sync(image).then(|| imbalanced_partitions(image))).flatten();
-        imbalanced.is_some_and(|partitions| {
-            !self.inner.host.clock.is_paused() && self.request_preferred_election(&partitions)
-        })
+        let Some(partitions) = imbalanced else { return false };
+        !self.inner.host.clock.is_paused() && self.request_preferred_election(&partitions)
     }
 }
 

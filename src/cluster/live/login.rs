@@ -66,19 +66,25 @@ impl BrokerConnectionSaslState {
             let header = RequestHeader { api, version: 0, correlation_id: 0, client_id: None, client_host: None };
             return Ok((header, Request::SaslAuthenticate(SaslAuthenticateRequest::default().with_auth_bytes(frame))));
         }
-        decode_request(frame).inspect(|(header, _)| {
-            if header.api == ApiKey::SaslHandshake && header.version == 0 && self.is_pending() {
-                self.is_raw.store(true, Ordering::Release);
-            }
-        })
+
+        let (header, request) = decode_request(frame)?;
+        if header.api == ApiKey::SaslHandshake && header.version == 0 && self.is_pending() {
+            self.is_raw.store(true, Ordering::Release);
+        }
+        Ok((header, request))
     }
 }
 
 /// The response to a raw SASL message; `None` for a refusal, which the client sees only as a closed connection.
 pub(crate) fn encode_raw_sasl_response(response: &Response) -> Option<EncodedKafkaFrame> {
     let Response::SaslAuthenticate(response) = response else { return None };
-    let length = u32::try_from(response.auth_bytes.len()).ok().filter(|_| response.error_code == 0)?;
-    Some(EncodedKafkaFrame { chunks: vec![[&length.to_be_bytes()[..], &response.auth_bytes].concat().into()] })
+    if response.error_code != 0 {
+        return None;
+    }
+
+    let length = u32::try_from(response.auth_bytes.len()).ok()?;
+    let frame = [&length.to_be_bytes()[..], &response.auth_bytes].concat();
+    Some(EncodedKafkaFrame { chunks: vec![frame.into()] })
 }
 
 /// Waits until a connection has used up `timeout`, and returns the step that it has not completed. It never returns once
@@ -94,7 +100,9 @@ pub(crate) async fn wait_login_timeout(
             return step;
         }
         tokio::time::sleep(timeout / CHECKS).await;
-        checks += u32::from(!is_delayed());
+        if !is_delayed() {
+            checks += 1;
+        }
     }
     std::future::pending().await
 }

@@ -38,7 +38,7 @@ pub(crate) enum BrokerMailboxItem {
         request: Request,
     },
     /// A client has connected to a listener that announces its clients.
-    ConnectionOpened { connection: ConnectionId, arrival: Arc<SecuredConnectionInfo> },
+    ConnectionOpened { connection: ConnectionId, info: Arc<SecuredConnectionInfo> },
     /// A client is gone.
     ConnectionClosed(Arc<ClientConnection>),
     /// A message of another broker.
@@ -92,6 +92,7 @@ pub(crate) enum BrokerTerminationRequest {
     Close,
 }
 
+/// An input that a faulty link delays, ordered by the time of its arrival.
 struct DelayedMailboxItem {
     at: Instant,
     /// Keeps the order of messages of one moment.
@@ -122,29 +123,38 @@ impl Ord for DelayedMailboxItem {
 /// Whether an input is processed before others: messages of the quorum, heartbeats, and completed writes. Links may reorder messages, so no broker depends on
 /// their order.
 fn is_urgent(item: &BrokerMailboxItem) -> bool {
-    use PeerMessageBody::{Request, Response};
-    use PeerRequest;
-    use PeerResponse;
-    match item {
-        BrokerMailboxItem::Store(StorageThreadEvent::Persisted { .. }) => true,
-        BrokerMailboxItem::Peer { message, .. } => matches!(
-            message.body,
-            Request(
-                PeerRequest::Vote(_)
-                    | PeerRequest::BeginQuorumEpoch(_)
-                    | PeerRequest::EndQuorumEpoch(_)
-                    | PeerRequest::QuorumFetch(_)
-            ) | Request(PeerRequest::FetchSnapshot(_) | PeerRequest::BrokerHeartbeat(_))
-                | Response(
-                    PeerResponse::Vote(_)
-                        | PeerResponse::BeginQuorumEpoch(_)
-                        | PeerResponse::EndQuorumEpoch(_)
-                        | PeerResponse::QuorumFetch(_)
-                )
-                | Response(PeerResponse::FetchSnapshot(_) | PeerResponse::BrokerHeartbeat(_))
-        ),
-        _ => false,
-    }
+    let message = match item {
+        BrokerMailboxItem::Store(StorageThreadEvent::Persisted { .. }) => return true,
+        BrokerMailboxItem::Peer { message, .. } => message,
+        _ => return false,
+    };
+
+    matches!(
+        message.body,
+        PeerMessageBody::Request(
+            PeerRequest::Vote(_)
+                | PeerRequest::BeginQuorumEpoch(_)
+                | PeerRequest::EndQuorumEpoch(_)
+                | PeerRequest::QuorumFetch(_)
+                | PeerRequest::FetchSnapshot(_)
+                | PeerRequest::BrokerHeartbeat(_)
+        ) | PeerMessageBody::Response(
+            PeerResponse::Vote(_)
+                | PeerResponse::BeginQuorumEpoch(_)
+                | PeerResponse::EndQuorumEpoch(_)
+                | PeerResponse::QuorumFetch(_)
+                | PeerResponse::FetchSnapshot(_)
+                | PeerResponse::BrokerHeartbeat(_)
+        )
+    )
+}
+
+/// What a broker has received from one peer.
+#[derive(Debug, Default, Clone, Copy)]
+pub(crate) struct PeerTraffic {
+    pub messages: u64,
+    /// An estimate, because messages between brokers are not encoded.
+    pub bytes: u64,
 }
 
 #[derive(Default)]
@@ -152,10 +162,11 @@ struct BrokerInputQueueState {
     items: Vec<BrokerMailboxItem>,
     urgent: Vec<BrokerMailboxItem>,
     delayed: BinaryHeap<Reverse<DelayedMailboxItem>>,
+    /// The number of the last delayed input.
     last_number: u64,
-    /// Messages and bytes that came from each peer.
-    received: BTreeMap<BrokerId, (u64, u64)>,
+    received: BTreeMap<BrokerId, PeerTraffic>,
     controls: Vec<PriorityMailboxMessage>,
+    /// Whether the broker's thread waits on the condition variable, and has not been notified yet.
     is_asleep: bool,
     is_suspended: bool,
     /// Its broker has ended: nothing is kept any more.
@@ -165,9 +176,11 @@ struct BrokerInputQueueState {
 impl BrokerInputQueueState {
     fn record_received(&mut self, from: BrokerId, message: &PeerMessage) {
         let received = self.received.entry(from).or_default();
-        *received = (received.0 + 1, received.1 + estimated_size(message));
+        received.messages += 1;
+        received.bytes += estimated_size(message);
     }
 
+    /// Moves the delayed inputs that are due to the queue.
     fn release_delayed(&mut self, now: Instant) {
         while self.delayed.peek().is_some_and(|Reverse(delayed)| delayed.at <= now) {
             if let Some(Reverse(delayed)) = self.delayed.pop() {
@@ -182,6 +195,7 @@ impl BrokerInputQueueState {
 pub(crate) struct BrokerMailbox {
     inner: Mutex<BrokerInputQueueState>,
     wake: Condvar,
+    /// Whether there are control messages. With this flag and the next, the check between two steps needs no lock.
     has_control: AtomicBool,
     has_urgent: AtomicBool,
 }
@@ -191,6 +205,7 @@ impl BrokerMailbox {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Releases the lock, and wakes the broker's thread if it sleeps.
     fn notify(&self, mut inner: MutexGuard<'_, BrokerInputQueueState>) {
         if std::mem::take(&mut inner.is_asleep) {
             drop(inner);
@@ -216,7 +231,7 @@ impl BrokerMailbox {
         }
     }
 
-    /// Adds inputs, after delayed ones that are due.
+    /// Moves inputs out of `items` into the queue, after delayed ones that are due.
     pub(crate) fn push_all(&self, items: &mut Vec<BrokerMailboxItem>, clock: &LiveClock) {
         let mut inner = self.lock();
         if inner.is_closed {
@@ -236,6 +251,7 @@ impl BrokerMailbox {
         if inner.is_closed {
             return;
         }
+
         if !inner.delayed.is_empty() {
             inner.release_delayed(clock.now());
         }
@@ -245,7 +261,7 @@ impl BrokerMailbox {
     }
 
     /// Messages and bytes that came from each peer so far.
-    pub(crate) fn received_traffic(&self) -> BTreeMap<BrokerId, (u64, u64)> {
+    pub(crate) fn received_traffic(&self) -> BTreeMap<BrokerId, PeerTraffic> {
         self.lock().received.clone()
     }
 
@@ -292,6 +308,7 @@ impl BrokerMailbox {
     pub(crate) fn take_delayed_from(&self, peer: BrokerId) -> Vec<PeerMessage> {
         let mut inner = self.lock();
         let mut taken = Vec::new();
+        // The heap is ordered by `Reverse`, so its sorted form begins with the latest arrival.
         for Reverse(delayed) in std::mem::take(&mut inner.delayed).into_sorted_vec().into_iter().rev() {
             match delayed.item {
                 BrokerMailboxItem::Peer { from, message } if from == peer => taken.push(message),
@@ -330,13 +347,16 @@ impl BrokerMailbox {
         !inner.items.is_empty() || !inner.urgent.is_empty()
     }
 
-    /// Waits for inputs, or until `wake_at`, and moves them into `items`.
+    /// Waits for inputs, and moves them into `items`, which has to be empty. Returns without any when `wake_at` has come,
+    /// or there is a control message.
     pub(crate) fn receive(&self, items: &mut Vec<BrokerMailboxItem>, wake_at: Option<Instant>, clock: &LiveClock) {
         let mut inner = self.lock();
         loop {
             if !inner.controls.is_empty() {
                 return;
             }
+
+            // While the broker is suspended or time is paused, inputs stay in the queue and no timer expires.
             let mut deadline = None;
             if !inner.is_suspended && !clock.is_paused() {
                 let now = clock.now();
@@ -348,16 +368,19 @@ impl BrokerMailbox {
                     return;
                 }
                 if !inner.items.is_empty() {
+                    // The two vectors keep their capacity, so a batch needs no allocation.
                     std::mem::swap(items, &mut inner.items);
                     return;
                 }
+
                 if wake_at.is_some_and(|at| at <= now) {
                     return;
                 }
-                let delayed = inner.delayed.peek().map(|Reverse(delayed)| delayed.at);
-                let next = wake_at.into_iter().chain(delayed).min();
-                deadline = next.and_then(|at| clock.real_deadline(at));
+                let next_arrival = inner.delayed.peek().map(|Reverse(delayed)| delayed.at);
+                let earliest = wake_at.into_iter().chain(next_arrival).min();
+                deadline = earliest.and_then(|at| clock.real_deadline(at));
             }
+
             inner.is_asleep = true;
             inner = match deadline {
                 None => self.wake.wait(inner).unwrap_or_else(PoisonError::into_inner),

@@ -8,6 +8,7 @@
 use crate::client_processes::ClientProcessResolver;
 use crate::clock::LiveClock;
 use crate::history::{BrokerExitReason, BrokerOrHostEvent, ClusterEvent, HostHistoryEvent, LiveClusterEventHistory};
+use crate::socket_server::SocketServer;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::{Supervisor, is_broker_alive};
 use kafkarium_config::options::Durability;
@@ -26,6 +27,7 @@ use kafkarium_view::{
     BrokerState, ClusterView, PartitionDetailRequest, PartitionDetailView, TimelineEventKind, ViewRequest, ViewTimeMode,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -35,9 +37,25 @@ pub(crate) struct LiveObserver {
     pub observer: Observer,
     /// Its earlier states, once recording has begun.
     recorder: Option<ClusterStateRecorder>,
+    /// The number of the last event of the history that the observer got.
     last_event: u64,
-    /// The logs of dead brokers that were reported, and the end of the metadata then.
-    reported_dead_logs: Vec<(Arc<[StoreLogSummary]>, i64)>,
+    reported_dead_logs: Vec<ReportedLogs>,
+}
+
+/// The logs of a dead broker that the observer got.
+struct ReportedLogs {
+    logs: Arc<[StoreLogSummary]>,
+    /// The end of the observer's metadata at that time.
+    metadata_end_offset: i64,
+}
+
+/// What the host knows about the brokers' stores without asking the brokers.
+#[derive(Default)]
+struct StoreStates {
+    /// What is left of the logs of each broker that is down.
+    dead_logs: Vec<(BrokerId, Arc<[StoreLogSummary]>)>,
+    /// The disk of each broker whose store is open.
+    disks: Vec<(BrokerId, DiskUsage)>,
 }
 
 impl LiveObserver {
@@ -83,6 +101,7 @@ impl LiveObserver {
         };
         let moment = ClusterTime { at_ms: clock.now().as_millis(), wall_ms: clock.wall_time(0).0, clock: mode };
         self.observer.set_real_time(moment);
+
         let (mut events, has_gap) = history.events_after(self.last_event);
         if let Some(index) = events.iter().position(|event| self.has_unknown_topic(event)) {
             let known = self.observer.metadata_image();
@@ -94,6 +113,7 @@ impl LiveObserver {
                 None => events.truncate(index),
             }
         }
+
         if has_gap {
             self.observer.record_event_gap();
         }
@@ -116,6 +136,22 @@ impl LiveObserver {
         !self.observer.metadata_image().topics.contains_key(&partition.topic)
     }
 
+    /// Passes the logs of dead brokers to the observer. The same logs are passed again only after new metadata, which may
+    /// have more partitions.
+    fn report_dead_logs(&mut self, dead_logs: Vec<(BrokerId, Arc<[StoreLogSummary]>)>) {
+        let metadata_end_offset = self.observer.metadata_image().end_offset;
+        let previous = std::mem::take(&mut self.reported_dead_logs);
+        for (id, logs) in dead_logs {
+            let is_known = previous.iter().any(|reported| {
+                Arc::ptr_eq(&reported.logs, &logs) && reported.metadata_end_offset == metadata_end_offset
+            });
+            if !is_known {
+                self.observer.apply_stored_log_offsets(id, &logs);
+            }
+            self.reported_dead_logs.push(ReportedLogs { logs, metadata_end_offset });
+        }
+    }
+
     /// Records an event of the host, and returns its id.
     pub(crate) fn on_host_event(&mut self, event: &HostHistoryEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut state = |broker: BrokerId, state: BrokerState| self.observer.set_broker_state(broker, state, cause);
@@ -126,7 +162,7 @@ impl LiveObserver {
             }
             HostHistoryEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
             HostHistoryEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
-            HostHistoryEvent::BrokerEnded { broker, reason: how } => state(*broker, state_after_exit(how)),
+            HostHistoryEvent::BrokerEnded { broker, reason } => state(*broker, state_after_exit(reason)),
             HostHistoryEvent::Wiped { broker } => self.observer.record_disk_replacement(*broker),
             HostHistoryEvent::DiskFull { broker, .. } => {
                 let text = format!("broker {broker}'s disk is full");
@@ -196,7 +232,7 @@ impl Supervisor {
         self.refresh_snapshots_with(Observer::next_snapshot_scope);
     }
 
-    /// The same with these groups, or with all.
+    /// Passes snapshots of all brokers to the observer, with these groups; `None`: with all.
     pub(super) fn refresh_group_snapshots(&self, groups: Option<Vec<Arc<str>>>) {
         self.refresh_snapshots_with(|observer, id| BrokerSnapshotScope {
             groups: groups.clone(),
@@ -204,10 +240,11 @@ impl Supervisor {
         });
     }
 
-    /// The same with everything that is to be counted.
+    /// Passes snapshots of all brokers to the observer, with everything that a report of this scope counts.
     pub(super) fn refresh_scoped_snapshots(&self, report_scope: &ClusterReportScope) {
         let scope = self.host.lock_observer().observer.snapshot_scope_for_report(report_scope);
         self.refresh_snapshots_with(|_, _| scope.clone());
+
         // A group may have committed offsets in further partitions, whose ends its lag needs.
         let wider = self.host.lock_observer().observer.snapshot_scope_for_report(report_scope);
         if scope.partitions.is_some() && wider != scope {
@@ -258,78 +295,87 @@ impl Supervisor {
         }
     }
 
+    /// Brings the observer up to date. `scope` chooses what the snapshot of each broker contains.
     fn refresh_snapshots_with(&self, scope: impl Fn(&mut Observer, BrokerId) -> BrokerSnapshotScope) {
-        // One refresh at a time.
-        let mut owners = self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        // This lock is held to the end, so there is one refresh at a time.
+        let mut client_processes = self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+
+        // The observer is not locked while the brokers answer, because their threads may need that lock.
         let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         let scopes = {
             let mut observed = self.host.lock_observer();
             ids.into_iter().map(|id| (id, scope(&mut observed.observer, id))).collect()
         };
         let snapshots = self.fetch_snapshots(&scopes);
-        let activity = self.take_client_activity(&mut owners);
-        self.external_clients.store(self.count_external_clients(&owners), Ordering::Relaxed);
-        let mut dead = Vec::new();
-        let mut disks = Vec::new();
-        for (id, slot) in self.lock_brokers().iter() {
-            if matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) && !slot.logs.is_empty() {
-                dead.push((*id, Arc::clone(&slot.logs)));
-            }
-            disks.extend(
-                slot.status
-                    .storage_fault_control()
-                    .map(|store| (*id, store.store_size_bytes(), store.disk_shortage().is_some())),
-            );
-        }
+        let activity = self.take_client_activity(&mut client_processes);
+        self.external_clients.store(self.count_external_clients(&client_processes), Ordering::Relaxed);
+        let stores = self.store_states();
         self.observe_process_faults();
-        let passed = self.host.link_traffic();
-        let links = self.host.with_link_faults(|links| active_faults::link_reports(links, &passed));
-        let report = self.workload.ledger_report();
-        let count = u64::from(self.options.brokers.max(1));
-        let limit = self.options.memory_limit.filter(|_| self.options.durability == Durability::Memory);
+        let traffic = self.host.link_traffic();
+        let links = self.host.with_link_faults(|links| active_faults::link_reports(links, &traffic));
+        let ledger = self.workload.ledger_report();
+
         let mut observed = self.host.lock_observer();
-        let newest =
-            snapshots.iter().map(|snapshot| &snapshot.image).max_by_key(|image| (image.epoch, image.end_offset));
-        observed.observe_new_events(&self.host.clock, &self.host.history, newest);
-        let LiveObserver { observer, reported_dead_logs, .. } = &mut *observed;
+        let images = snapshots.iter().map(|snapshot| &snapshot.image);
+        let newest_image = images.max_by_key(|image| (image.epoch, image.end_offset));
+        observed.observe_new_events(&self.host.clock, &self.host.history, newest_image);
         for snapshot in &snapshots {
-            observer.apply_snapshot(snapshot);
+            observed.observer.apply_snapshot(snapshot);
         }
-        observer.apply_client_counts(&activity, |connection| owners.process_of(connection));
-        observer.set_client_errors(self.host.lock_client_errors().clone());
-        // Repeated only after new metadata, which may have more partitions.
-        let end_offset = observer.metadata_image().end_offset;
-        let reported = std::mem::take(reported_dead_logs);
-        for (id, logs) in dead {
-            if !reported.iter().any(|(before, of)| Arc::ptr_eq(before, &logs) && *of == end_offset) {
-                observer.apply_stored_log_offsets(id, &logs);
-            }
-            reported_dead_logs.push((logs, end_offset));
+
+        observed.observer.apply_client_counts(&activity, |connection| client_processes.process_of(connection));
+        observed.observer.set_client_errors(self.host.lock_client_errors().clone());
+
+        observed.report_dead_logs(stores.dead_logs);
+        let LiveObserver { observer, recorder, .. } = &mut *observed;
+        for (id, usage) in stores.disks {
+            observer.set_disk_usage(id, usage);
         }
-        for (id, bytes, is_full) in disks {
-            observer.set_disk_usage(id, DiskUsage { bytes, limit: limit.map(|limit| limit.0 / count), is_full });
-        }
+
         // Read under the observer's lock: an older list would end the event of a new fault.
         observer.set_faults(self.host.list_faults());
         observer.set_links(links);
-        let deleted = observer.take_deleted_topics();
-        if deleted.is_empty() {
-            observer.set_ledger_report(report);
+
+        // The ledger still counts the records of deleted topics, until the workload is told below.
+        let deleted_topics = observer.take_deleted_topics();
+        if deleted_topics.is_empty() {
+            observer.set_ledger_report(ledger);
         }
-        if let LiveObserver { observer, recorder: Some(recorder), .. } = &mut *observed {
+        if let Some(recorder) = recorder {
             recorder.record_if_due(observer);
         }
         drop(observed);
-        deleted.iter().for_each(|topic| self.workload.on_topic_deleted(topic));
-    }
-}
 
-impl Supervisor {
+        for topic in &deleted_topics {
+            self.workload.on_topic_deleted(topic);
+        }
+    }
+
+    fn store_states(&self) -> StoreStates {
+        let limit = self.memory_limit_per_broker().filter(|_| self.options.durability == Durability::Memory);
+        let mut states = StoreStates::default();
+        for (id, slot) in self.lock_brokers().iter() {
+            if matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) && !slot.logs.is_empty() {
+                states.dead_logs.push((*id, Arc::clone(&slot.logs)));
+            }
+            if let Some(store) = slot.status.storage_fault_control() {
+                let usage =
+                    DiskUsage { bytes: store.store_size_bytes(), limit, is_full: store.disk_shortage().is_some() };
+                states.disks.push((*id, usage));
+            }
+        }
+        states
+    }
+
+    /// The socket server of each broker, with the address of its first port.
+    fn socket_servers(&self) -> Vec<(Arc<SocketServer>, SocketAddr)> {
+        let slots = self.lock_brokers();
+        slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address?))).collect()
+    }
+
     /// What clients did since the last call, once their processes were searched.
     fn take_client_activity(&self, client_processes: &mut ClientProcessResolver) -> Vec<ConnectionTrafficReport> {
-        let slots = self.lock_brokers();
-        let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address?))).collect();
-        drop(slots);
+        let services = self.socket_servers();
         let mut activity = Vec::new();
         for (service, _) in &services {
             activity.append(&mut service.take_client_reports());
@@ -337,23 +383,21 @@ impl Supervisor {
         if activity.is_empty() && !client_processes.has_pending_reports() {
             return activity;
         }
+
         let mut addrs = BTreeMap::new();
         for (service, address) in &services {
-            addrs.extend(
-                service.lock_connections().iter().map(|(id, connection)| (*id, connection.socket_addrs(*address))),
-            );
+            for (id, connection) in service.lock_connections().iter() {
+                addrs.insert(*id, connection.socket_addrs(*address));
+            }
         }
         client_processes.resolve_reports(activity, &addrs)
     }
 
     /// How many other programs are connected to brokers: processes of this machine, and other machines.
     fn count_external_clients(&self, client_processes: &ClientProcessResolver) -> usize {
-        let slots = self.lock_brokers();
-        let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address?))).collect();
-        drop(slots);
         let mut processes = BTreeSet::new();
         let mut machines = BTreeSet::new();
-        for (service, address) in &services {
+        for (service, address) in &self.socket_servers() {
             for (id, connection) in service.lock_connections().iter() {
                 let (client, broker) = connection.socket_addrs(*address);
                 match client_processes.process_of(*id) {
@@ -363,6 +407,6 @@ impl Supervisor {
                 }
             }
         }
-        processes.iter().len() + machines.iter().len()
+        processes.len() + machines.len()
     }
 }

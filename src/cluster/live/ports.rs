@@ -21,6 +21,7 @@ pub fn bind(address: SocketAddr) -> io::Result<StdListener> {
     if !cfg!(target_os = "linux") && has_listener(address) {
         return Err(io::ErrorKind::AddrInUse.into());
     }
+
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     socket.set_reuse_address(true)?;
     socket.set_nonblocking(true)?;

@@ -7,6 +7,10 @@ use std::net::{IpAddr, SocketAddr};
 
 /// `TCP_LISTEN` in the column `st`.
 const LISTENING: &str = "0A";
+/// The columns between `st` and `inode`: the queues, the timer, retransmissions, the user and the timeout.
+const COLUMNS_BEFORE_INODE: usize = 5;
+/// The hexadecimal digits of a word of four bytes.
+const WORD_DIGITS: usize = 8;
 
 /// A row of `/proc/net/tcp`.
 #[derive(Debug, PartialEq, Eq)]
@@ -28,28 +32,30 @@ fn parse_socket_line(line: &str) -> Option<ProcSocketEntry> {
     let mut fields = line.split_whitespace().skip(1);
     let local = parse_hex_address(fields.next()?)?;
     let remote = parse_hex_address(fields.next()?)?;
-    Some(ProcSocketEntry {
-        local,
-        remote,
-        is_listening: fields.next()? == LISTENING,
-        inode: fields.nth(5)?.parse().ok()?,
-    })
+    let is_listening = fields.next()? == LISTENING;
+    let inode = fields.nth(COLUMNS_BEFORE_INODE)?.parse().ok()?;
+    Some(ProcSocketEntry { local, remote, is_listening, inode })
 }
 
 /// `0100007F:2384`: words of four bytes in the machine's order, and the port.
 fn parse_hex_address(text: &str) -> Option<SocketAddr> {
     let (ip, port) = text.split_once(':')?;
-    let words = ip.as_bytes().chunks(8).map(|word| u32::from_str_radix(std::str::from_utf8(word).ok()?, 16).ok());
-    let bytes: Vec<u8> = words.collect::<Option<Vec<u32>>>()?.into_iter().flat_map(u32::to_ne_bytes).collect();
+
+    let mut bytes = Vec::new();
+    for digits in ip.as_bytes().chunks(WORD_DIGITS) {
+        let word = u32::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok()?;
+        bytes.extend(word.to_ne_bytes());
+    }
     let ip = match bytes.len() {
         4 => IpAddr::from(<[u8; 4]>::try_from(bytes).ok()?),
         16 => IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?),
         _ => return None,
     };
+
     Some(canonical_address(SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?)))
 }
 
-/// An address of IPv4 as one, however it is written.
+/// Turns an IPv4-mapped IPv6 address into the IPv4 address, so that both forms compare as equal.
 pub(crate) fn canonical_address(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }

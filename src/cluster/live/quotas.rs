@@ -41,6 +41,7 @@ impl ConnectionMuteDeadline {
             if until == 0 {
                 return;
             }
+
             if Instant(until) <= link.now() {
                 // Unless it was prolonged in this moment.
                 let _ = self.0.compare_exchange(until, 0, Ordering::Relaxed, Ordering::Relaxed);
@@ -57,15 +58,23 @@ impl ConnectionMuteDeadline {
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionRateLimiter {
     is_limited: AtomicBool,
-    state: Mutex<(Arc<QuotaImage>, QuotaWindows, ConnectionQuotas)>,
+    state: Mutex<ConnectionRateState>,
+}
+
+#[derive(Debug, Default)]
+struct ConnectionRateState {
+    quotas: Arc<QuotaImage>,
+    windows: QuotaWindows,
+    /// The recent connections of each address.
+    connections: ConnectionQuotas,
 }
 
 impl ConnectionRateLimiter {
     /// Applies new quotas.
     pub(crate) fn update(&self, quotas: &Arc<QuotaImage>, windows: QuotaWindows) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.0 = Arc::clone(quotas);
-        state.1 = windows;
+        state.quotas = Arc::clone(quotas);
+        state.windows = windows;
         self.is_limited.store(quotas.has_quota_of_type(QuotaType::ConnectionCreationRate), Ordering::Relaxed);
     }
 
@@ -74,8 +83,9 @@ impl ConnectionRateLimiter {
         if !self.is_limited.load(Ordering::Relaxed) {
             return None;
         }
+
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let (quotas, windows, connections) = &mut *state;
+        let ConnectionRateState { quotas, windows, connections } = &mut *state;
         connections.record_connection(quotas, *windows, now, address).map(Duration::from_millis)
     }
 }

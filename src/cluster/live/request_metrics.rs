@@ -26,6 +26,7 @@ const WINDOW_S: u64 = 300;
 #[derive(Debug)]
 struct LatencyHistogram {
     count: AtomicU64,
+    /// The counts of the even window and of the odd one.
     windows: [[AtomicU32; BUCKETS]; 2],
     /// The number of the newest window that something was counted in.
     newest: AtomicU64,
@@ -44,8 +45,8 @@ impl LatencyHistogram {
     /// Empties windows before the previous one. Times that are counted at this very moment may be lost.
     fn rotate(&self, window: u64) {
         let newest = self.newest.fetch_max(window, Ordering::Relaxed);
-        for past in (newest + 1..=window).rev().take(2) {
-            self.windows[(past % 2) as usize].iter().for_each(|bucket| bucket.store(0, Ordering::Relaxed));
+        for started in (newest + 1..=window).rev().take(2) {
+            self.windows[(started % 2) as usize].iter().for_each(|bucket| bucket.store(0, Ordering::Relaxed));
         }
     }
 
@@ -57,28 +58,16 @@ impl LatencyHistogram {
         self.windows[(window % 2) as usize][bucket_index(latency)].fetch_add(1, Ordering::Relaxed);
     }
 
+    /// The quantiles in milliseconds, over the window with this number and the one before.
     fn quantiles(&self, window: u64) -> ResponseLatency {
         self.rotate(window);
-        let [one, other] = &self.windows;
-        let counts = one
-            .iter()
-            .zip(other)
-            .map(|(one, other)| u64::from(one.load(Ordering::Relaxed)) + u64::from(other.load(Ordering::Relaxed)));
-        let counts: Vec<u64> = counts.collect();
-        let all: u64 = counts.iter().sum();
-        let quantile = |(name, permille): (&'static str, u64)| {
-            let rank = (all * permille).div_ceil(1_000).max(1);
-            let mut below = 0;
-            let bucket = counts.iter().position(|count| {
-                below += count;
-                below >= rank
-            });
-            Some((name, bucket_upper_bound(bucket?).as_secs_f64() * 1_000.0))
-        };
-        ResponseLatency {
-            count: self.count.load(Ordering::Relaxed),
-            quantiles: QUANTILES.into_iter().filter_map(quantile).collect(),
-        }
+        let [even, odd] = &self.windows;
+        let load = |bucket: &AtomicU32| u64::from(bucket.load(Ordering::Relaxed));
+        let counts: Vec<u64> = even.iter().zip(odd).map(|(even, odd)| load(even) + load(odd)).collect();
+
+        let quantiles =
+            QUANTILES.into_iter().filter_map(|(name, permille)| Some((name, quantile_ms(&counts, permille)?)));
+        ResponseLatency { count: self.count.load(Ordering::Relaxed), quantiles: quantiles.collect() }
     }
 }
 
@@ -86,7 +75,22 @@ impl LatencyHistogram {
 const QUANTILES: [(&str, u64); 6] =
     [("0.50", 500), ("0.75", 750), ("0.95", 950), ("0.98", 980), ("0.99", 990), ("0.999", 999)];
 
-/// Where a time is counted.
+/// The upper bound of the bucket that has a quantile, in milliseconds; `None` if nothing is counted.
+fn quantile_ms(counts: &[u64], permille: u64) -> Option<f64> {
+    let total: u64 = counts.iter().sum();
+    let rank = (total * permille).div_ceil(1_000).max(1);
+
+    let mut cumulative = 0;
+    for (bucket, count) in counts.iter().enumerate() {
+        cumulative += count;
+        if cumulative >= rank {
+            return Some(bucket_upper_bound(bucket).as_secs_f64() * 1_000.0);
+        }
+    }
+    None
+}
+
+/// The bucket of a time: its power of two of microseconds, and which part of the range up to the next power it is in.
 fn bucket_index(latency: Duration) -> usize {
     let us = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX).clamp(1, u64::from(u32::MAX));
     let power = us.ilog2() as usize;
@@ -94,11 +98,12 @@ fn bucket_index(latency: Duration) -> usize {
     (power * SUB_BUCKETS + part as usize).min(BUCKETS - 1)
 }
 
-/// The longest time that is counted there.
+/// The longest time that a bucket counts.
 fn bucket_upper_bound(bucket: usize) -> Duration {
     let power = bucket / SUB_BUCKETS;
     let part = bucket % SUB_BUCKETS;
-    Duration::from_nanos(((1_000 << power) * (SUB_BUCKETS + part + 1) / SUB_BUCKETS) as u64)
+    let power_ns = 1_000 << power;
+    Duration::from_nanos((power_ns * (SUB_BUCKETS + part + 1) / SUB_BUCKETS) as u64)
 }
 
 /// The request counts and response times of a broker, by API.

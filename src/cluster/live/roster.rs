@@ -47,6 +47,7 @@ pub(crate) struct ManifestBroker {
     pub rack: Option<String>,
 }
 
+/// The contents of `cluster.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct StoredClusterRoster {
     cluster_id: String,
@@ -65,6 +66,42 @@ struct StoredClusterRoster {
     retention: StoredRetention,
 }
 
+impl StoredClusterRoster {
+    /// Adds the brokers that the options ask for, and takes over their racks, log directories and ports.
+    ///
+    /// # Errors
+    /// If the options have fewer log directories.
+    fn apply_options(&mut self, options: &ClusterOptions, rng: &mut Prng) -> Result<(), ClusterManifestError> {
+        for id in missing_brokers(self, options) {
+            let rack = Racks::least_used(self.brokers.iter().map(|member| member.rack.as_ref()));
+            self.brokers.push(ManifestBroker { id, port: 0, directory: DirectoryId(rng.uuid()), rack });
+        }
+        self.brokers.sort_by_key(|member| member.id);
+
+        if let Some(racks) = &options.racks {
+            // Brokers and dedicated controllers each begin with the first rack.
+            for members in [&mut self.brokers, &mut self.controllers] {
+                for (index, member) in members.iter_mut().enumerate() {
+                    member.rack = racks.rack_for_broker_index(index).cloned();
+                }
+            }
+        }
+
+        let log_dirs = options.log_dirs.unwrap_or(self.log_dirs);
+        if log_dirs < self.log_dirs {
+            return Err(ClusterManifestError::FewerLogDirs { known: self.log_dirs });
+        }
+        self.log_dirs = log_dirs;
+
+        if options.first_port > 0 {
+            for (index, member) in (0_u16..).zip(&mut self.brokers) {
+                member.port = port_at(options.first_port, &options.ports, index);
+            }
+        }
+        Ok(())
+    }
+}
+
 fn default_log_dir_count() -> u8 {
     1
 }
@@ -77,6 +114,7 @@ fn is_one(count: &u8) -> bool {
 /// The cluster id, the brokers and the initial voters of a cluster, stored in `cluster.json`.
 #[derive(Debug)]
 pub(crate) struct ClusterMembershipFile {
+    /// `None`: the cluster keeps no files.
     path: Option<PathBuf>,
     contents: StoredClusterRoster,
     voters: BTreeMap<BrokerId, DirectoryId>,
@@ -97,33 +135,19 @@ impl ClusterMembershipFile {
         let path = folder.join(MANIFEST_FILE);
         let found = if keeps_files { read_manifest(&path)? } else { None };
         let mut contents = found.clone().unwrap_or_else(|| new_manifest(options, rng));
-        for id in missing_brokers(&contents, options) {
-            let rack = Racks::least_used(contents.brokers.iter().map(|member| member.rack.as_ref()));
-            contents.brokers.push(ManifestBroker { id, port: 0, directory: DirectoryId(rng.uuid()), rack });
-        }
-        contents.brokers.sort_by_key(|member| member.id);
-        if let Some(racks) = &options.racks {
-            let members = contents.brokers.iter_mut().enumerate().chain(contents.controllers.iter_mut().enumerate());
-            members.for_each(|(index, member)| member.rack = racks.rack_for_broker_index(index).cloned());
-        }
-        let log_dirs = options.log_dirs.unwrap_or(contents.log_dirs);
-        if log_dirs < contents.log_dirs {
-            return Err(ClusterManifestError::FewerLogDirs { known: contents.log_dirs });
-        }
-        contents.log_dirs = log_dirs;
-        for (n, member) in (0_u16..).zip(&mut contents.brokers) {
-            if options.first_port > 0 {
-                member.port = port_at(options.first_port, &options.ports, n);
-            }
-        }
+        contents.apply_options(options, rng)?;
+
         let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
         let is_stored = found.as_ref() == Some(&contents) && durable_file::matches_backup(&path);
         let mut manifest = ClusterMembershipFile { path: keeps_files.then_some(path), contents, voters };
         if !is_stored {
             manifest.save()?;
         }
+
+        // A marker shows that the replacement of a disk was interrupted.
         let members = manifest.contents.brokers.iter().chain(manifest.controllers()).map(|member| member.id);
-        for id in members.filter(|id| keeps_files && wipe_marker_path(folder, *id).exists()).collect::<Vec<_>>() {
+        let interrupted: Vec<_> = members.filter(|id| keeps_files && wipe_marker_path(folder, *id).exists()).collect();
+        for id in interrupted {
             manifest.replace_disk(id, DirectoryId(rng.uuid()))?;
         }
         Ok(manifest)
@@ -204,13 +228,15 @@ impl ClusterMembershipFile {
             return self.update_broker(id, |member| member.directory = directory);
         };
         let folder = path.parent().unwrap_or(Path::new("."));
-        let mark = wipe_marker_path(folder, id);
-        let failed = |error| ClusterManifestError::Io { path: mark.clone(), error };
-        DataFile::open_or_create(&mark).and_then(|_| files::sync_folder(folder)).map_err(failed)?;
+        let marker = wipe_marker_path(folder, id);
+        let failed = |error| ClusterManifestError::Io { path: marker.clone(), error };
+
+        DataFile::open_or_create(&marker).and_then(|_| files::sync_folder(folder)).map_err(failed)?;
         files::remove_all(&broker_directory(folder, id)).map_err(failed)?;
         self.update_broker(id, |member| member.directory = directory)?;
-        // If the mark came back after a power loss, newly written data would be deleted.
-        files::remove_file(&mark).and_then(|()| files::sync_folder(folder)).map_err(failed)
+
+        // If the marker came back after a power loss, newly written data would be deleted.
+        files::remove_file(&marker).and_then(|()| files::sync_folder(folder)).map_err(failed)
     }
 
     /// Stores a broker's port. A failure does no harm: the next start chooses a port again.
@@ -220,17 +246,14 @@ impl ClusterMembershipFile {
         }
     }
 
+    /// Changes a broker or a dedicated controller, and saves the file.
     fn update_broker(
         &mut self,
         id: BrokerId,
         change: impl Fn(&mut ManifestBroker),
     ) -> Result<(), ClusterManifestError> {
-        self.contents
-            .brokers
-            .iter_mut()
-            .chain(&mut self.contents.controllers)
-            .filter(|member| member.id == id)
-            .for_each(change);
+        let members = self.contents.brokers.iter_mut().chain(&mut self.contents.controllers);
+        members.filter(|member| member.id == id).for_each(change);
         self.save()
     }
 
@@ -271,15 +294,16 @@ fn missing_brokers(contents: &StoredClusterRoster, options: &ClusterOptions) -> 
     if !contents.has_imported_ids && options.broker_ids.is_empty() {
         return default_ids(options).into_iter().filter(is_missing).collect();
     }
-    let last = contents.brokers.iter().map(|member| member.id.0).max().unwrap_or(0);
+
     let count = usize::from(options.brokers).saturating_sub(contents.brokers.len());
-    let own: Vec<BrokerId> = options.broker_ids.iter().copied().filter(is_missing).collect();
-    let has_same_ids = own.len() == count;
-    if has_same_ids && contents.has_imported_ids {
-        own
-    } else {
-        (last..i32::MAX).map(|id| BrokerId(id + 1)).filter(is_missing).take(count).collect()
+    let named: Vec<BrokerId> = options.broker_ids.iter().copied().filter(is_missing).collect();
+    if named.len() == count && contents.has_imported_ids {
+        return named;
     }
+
+    // The options' ids do not fit this cluster, so new brokers get the next free ones.
+    let highest = contents.brokers.iter().map(|member| member.id.0).max().unwrap_or(0);
+    (highest..i32::MAX).map(|id| BrokerId(id + 1)).filter(is_missing).take(count).collect()
 }
 
 fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster {
@@ -287,10 +311,13 @@ fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster
     let mut member =
         |id: &BrokerId| ManifestBroker { id: *id, port: 0, directory: DirectoryId(rng.uuid()), rack: None };
     let brokers: Vec<ManifestBroker> = ids.iter().map(&mut member).collect();
+
+    // A voter that is no broker is a dedicated controller.
     let voter_ids = options.initial_voter_ids(&ids);
     let controllers: Vec<ManifestBroker> = voter_ids.iter().filter(|id| !ids.contains(id)).map(member).collect();
     let voters = brokers.iter().chain(&controllers).filter(|member| voter_ids.contains(&member.id));
     let voters = voters.map(|member| (member.id.0, member.directory)).collect();
+
     StoredClusterRoster {
         cluster_id: options.cluster_id.clone().unwrap_or_else(|| format_cluster_id(rng.uuid())),
         log_dirs: default_log_dir_count(),
@@ -305,9 +332,11 @@ fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster
 /// An id as Kafka writes it: 22 letters for 16 bytes.
 fn format_cluster_id(id: uuid::Uuid) -> String {
     let number = id.as_u128();
-    let letter = |shift: u32| char::from(ALPHABET[usize::try_from(number >> shift & 63).expect("six bits")]);
-    let last = char::from(ALPHABET[usize::try_from((number & 3) << 4).expect("six bits")]);
-    (0..21).map(|n| letter(122 - 6 * n)).chain([last]).collect()
+    let letter = |six_bits: u128| char::from(ALPHABET[usize::try_from(six_bits).expect("six bits")]);
+
+    // 21 letters hold the upper 126 bits. The last letter holds the other two, padded with zeros.
+    let upper = (0..21).map(|index| letter((number >> (122 - 6 * index)) & 0b11_1111));
+    upper.chain([letter((number & 0b11) << 4)]).collect()
 }
 
 #[cfg(test)]

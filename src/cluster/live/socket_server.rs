@@ -3,7 +3,7 @@
 //! Not here: reading and writing (`connection.rs`).
 
 use crate::client_link::BrokerClientNetworkLink;
-use crate::connection::ClientConnection;
+use crate::connection::{ClientConnection, CloseMode};
 use crate::flow_control::{RequestMemoryPool, SocketReadPause};
 use crate::host::LiveHostState;
 use crate::mailbox::BrokerMailbox;
@@ -54,8 +54,14 @@ pub(crate) struct SocketServer {
     /// The activity of its clients since it was last taken.
     client_reports: Mutex<Vec<ConnectionTrafficReport>>,
     connections: Mutex<HashMap<ConnectionId, Arc<ClientConnection>>>,
-    /// The tasks that accept on its ports; the other end of each channel is dropped with the socket.
-    acceptors: Mutex<Vec<(AbortHandle, Receiver<()>)>>,
+    acceptors: Mutex<Vec<AcceptorTask>>,
+}
+
+/// The task that accepts connections on a port.
+struct AcceptorTask {
+    task: AbortHandle,
+    /// Its sender is dropped with the socket.
+    closed: Receiver<()>,
 }
 
 impl SocketServer {
@@ -115,16 +121,16 @@ impl SocketServer {
 
     /// Adds a task that accepts on a port, to be ended with the rest. `closed` is disconnected when the port is closed.
     pub(crate) fn add_acceptor(&self, task: AbortHandle, closed: Receiver<()>) {
-        self.lock_acceptors().push((task, closed));
+        self.lock_acceptors().push(AcceptorTask { task, closed });
     }
 
-    fn lock_acceptors(&self) -> MutexGuard<'_, Vec<(AbortHandle, Receiver<()>)>> {
+    fn lock_acceptors(&self) -> MutexGuard<'_, Vec<AcceptorTask>> {
         self.acceptors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until the ports of a service that was shut are closed: the runtime does that in its own time.
     pub(crate) fn wait_ports_closed(&self) {
-        for (task, closed) in std::mem::take(&mut *self.lock_acceptors()) {
+        for AcceptorTask { task, closed } in std::mem::take(&mut *self.lock_acceptors()) {
             // A thread that has panicked has not closed its ports.
             task.abort();
             // Nothing is ever sent: it ends with the sender, or the port is reported as in use.
@@ -132,14 +138,15 @@ impl SocketServer {
         }
     }
 
-    /// Closes the ports and every connection: with resets, as the end of a process does it, or in the usual way.
-    pub(crate) fn shut_down(&self, with_resets: bool) {
-        for (task, _) in self.lock_acceptors().iter() {
-            task.abort();
+    /// Closes the ports and every connection.
+    pub(crate) fn shut_down(&self, mode: CloseMode) {
+        for acceptor in self.lock_acceptors().iter() {
+            acceptor.task.abort();
         }
+
         let connections: Vec<_> = self.lock_connections().values().cloned().collect();
         for connection in connections {
-            connection.close(with_resets);
+            connection.close(mode);
         }
     }
 

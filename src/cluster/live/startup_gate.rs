@@ -17,7 +17,7 @@ const RECHECK_DELAYS: [Duration; 3] = [Duration::from_millis(20), Duration::from
 /// Decides whether a broker reads the requests of a new connection. It is open by default.
 #[derive(Debug, Default)]
 pub(crate) struct StartupGate {
-    /// The processes whose connections pass; `None`: all.
+    /// The processes whose connections pass: this one, and the one of [`StartupGate::admit`]. `None`: all.
     admitted: watch::Sender<Option<[u32; 2]>>,
 }
 
@@ -25,14 +25,20 @@ impl StartupGate {
     /// Admits only this process. The brokers' ports have to be bound.
     pub(crate) fn close(&self) {
         let own: Vec<u64> = procfs::sockets_of_process(std::process::id()).collect();
-        if procfs::tcp_sockets().iter().any(|socket| own.contains(&socket.inode)) {
+        // If the process cannot even find its own ports, it could not recognise its own clients either.
+        let can_identify_sockets = procfs::tcp_sockets().iter().any(|socket| own.contains(&socket.inode));
+        if can_identify_sockets {
             self.admitted.send_replace(Some([std::process::id(); 2]));
         }
     }
 
     /// Admits a process beside this one, in place of the previous one.
     pub(crate) fn admit(&self, pid: u32) {
-        self.admitted.send_modify(|admitted| admitted.iter_mut().for_each(|pids| pids[1] = pid));
+        self.admitted.send_modify(|admitted| {
+            if let Some([_own, other]) = admitted {
+                *other = pid;
+            }
+        });
     }
 
     pub(crate) fn open(&self) {
@@ -53,15 +59,17 @@ impl StartupGate {
             if tokio::task::spawn_blocking(move || is_connection_of(pids, client, broker)).await.unwrap_or(true) {
                 return;
             }
+
             // Both results lead to another check.
             let _ = tokio::time::timeout(delays.next().unwrap_or(Duration::MAX), changes.changed()).await;
         }
     }
 }
 
+/// Whether one of the processes has the client's end of a connection.
 fn is_connection_of(pids: [u32; 2], client: SocketAddr, broker: SocketAddr) -> bool {
     let ends = (canonical_address(client), canonical_address(broker));
     let socket = procfs::tcp_sockets().into_iter().find(|socket| (socket.local, socket.remote) == ends);
-    socket
-        .is_some_and(|socket| pids.into_iter().flat_map(procfs::sockets_of_process).any(|inode| inode == socket.inode))
+    let Some(socket) = socket else { return false };
+    pids.into_iter().flat_map(procfs::sockets_of_process).any(|inode| inode == socket.inode)
 }

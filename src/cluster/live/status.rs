@@ -44,6 +44,7 @@ impl SharedBrokerStatus {
         let mut inner = self.lock();
         let is_new = inner.phase != BrokerThreadLifecycleState::Running
             || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
+
         inner.phase = BrokerThreadLifecycleState::Running;
         inner.is_fenced = is_fenced;
         inner.is_controller = is_controller;

@@ -3,7 +3,7 @@
 //! Invariants: a broker runs once at a time. It keeps its id, port, log directory and event ids when it restarts; only
 //! a wipe replaces the directory. A command returns after its change is complete.
 //!
-//! Not here: the command language (`execute.rs`), faults of links, disks and clocks (`faults.rs`), views
+//! Not here: the command language (`execute.rs`), faults of links, disks and clocks (`fault_injection.rs`), views
 //! (`observer_feed.rs`).
 
 use crate::acceptor::{self, BrokerSockets};
@@ -14,6 +14,7 @@ use crate::client_link::BrokerClientNetworkLink;
 use crate::client_processes::ClientProcessResolver;
 use crate::clock::TICK_INTERVAL;
 use crate::command_state::LiveCommandState;
+use crate::connection::CloseMode;
 use crate::extra_listener::ExtraListener;
 use crate::history::{BrokerExitReason, HostHistoryEvent};
 use crate::host::LiveHostState;
@@ -47,7 +48,7 @@ use kafkarium_view::HostCapabilities;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, channel};
@@ -63,6 +64,8 @@ const REQUEST_MEMORY_BYTES: usize = 64 * 1024 * 1024;
 const IDLE_MAX_MS: i64 = 600_000;
 /// A broker's thread that does not answer a snapshot in this time is busy with something long.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(200);
+/// How often a condition is checked while no change is reported.
+const CONDITION_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A broker or a dedicated controller, running or not.
 pub(super) struct BrokerHandle {
@@ -112,7 +115,9 @@ pub struct Supervisor {
     rng: Mutex<Prng>,
     runtime: tokio::runtime::Runtime,
     ticker: Mutex<Option<JoinHandle<()>>>,
-    ticker_stop: (Mutex<bool>, Condvar),
+    /// Whether the ticker has to end.
+    is_ticker_stopped: Mutex<bool>,
+    ticker_wake: Condvar,
     is_stopped: AtomicBool,
     /// Whether users and the commands of `--init` are still missing.
     pub(super) is_initializing: AtomicBool,
@@ -127,6 +132,7 @@ impl Supervisor {
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
     pub fn start(mut options: ClusterOptions, mut data: DataDir) -> Result<Arc<Supervisor>, ClusterStartError> {
         let mut rng = Prng::new(std::hash::RandomState::new().build_hasher().finish());
+
         let keeps_files = options.durability != Durability::Memory;
         data.upgrade_for_log_dirs(options.log_dirs.unwrap_or(1))?;
         let mut manifest = ClusterMembershipFile::open(data.folder(), keeps_files, &options, &mut rng)?;
@@ -135,6 +141,7 @@ impl Supervisor {
         }
         // Without the id, the cluster is still found by its folder.
         let _ = data.record_cluster(manifest.cluster_id(), options.listen);
+
         let retention = manifest.retention().apply(&mut options);
         let mut config = cluster_config(&options, &manifest)?;
         let security = ClusterSecrets::open(data.folder(), &options).map_err(ClusterStartError::Security)?;
@@ -142,11 +149,13 @@ impl Supervisor {
         config.clients.tokens.key = config.clients.tokens.key.or_else(|| token_key.cloned());
         let jwt_validator = jwks::load_initial_keys(&config)?;
         config.clients.random_key = login::random_key();
+
         let authority = security.as_ref().map(ClusterSecrets::authority);
         let extra_listeners = ExtraListener::from_options(&options, &manifest.port_order(), authority);
-        let (listeners, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
+        let (sockets, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
         // Only now: a start that is refused must not change what the next one deletes.
         manifest.set_retention(retention)?;
+
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("sockets")
@@ -159,6 +168,7 @@ impl Supervisor {
         if options.holds_clients {
             host.startup_gate.close();
         }
+
         let supervisor = Arc::new(Supervisor {
             host,
             config,
@@ -174,7 +184,8 @@ impl Supervisor {
             rng: Mutex::new(rng),
             runtime,
             ticker: Mutex::default(),
-            ticker_stop: (Mutex::new(false), Condvar::new()),
+            is_ticker_stopped: Mutex::new(false),
+            ticker_wake: Condvar::new(),
             is_stopped: AtomicBool::new(false),
             is_initializing: AtomicBool::new(false),
             data,
@@ -183,8 +194,9 @@ impl Supervisor {
             extra_listeners,
             security,
         });
+
         supervisor.start_ticker()?;
-        supervisor.spawn_all_nodes(listeners)?;
+        supervisor.spawn_all_nodes(sockets)?;
         supervisor.publish_addresses();
         supervisor.write_client_configs().map_err(ClusterStartError::Security)?;
         Ok(supervisor)
@@ -212,18 +224,14 @@ impl Supervisor {
         &self.data
     }
 
+    /// Starts the thread that ticks the clock, and reports stalls of the machine.
     fn start_ticker(self: &Arc<Self>) -> io::Result<()> {
         let weak = Arc::downgrade(self);
         let ticker = std::thread::Builder::new().name("ticker".to_owned()).spawn(move || {
             while let Some(supervisor) = weak.upgrade() {
-                let (over, wake) = &supervisor.ticker_stop;
-                let over = over.lock().unwrap_or_else(PoisonError::into_inner);
-                let waited =
-                    wake.wait_timeout_while(over, TICK_INTERVAL, |over| !*over).unwrap_or_else(PoisonError::into_inner);
-                if *waited.0 {
+                if !supervisor.wait_for_tick() {
                     return;
                 }
-                drop(waited);
                 if let Some(by) = supervisor.host.clock.detect_stall() {
                     supervisor.host.emit(HostHistoryEvent::MachineStalled { by });
                 }
@@ -233,15 +241,42 @@ impl Supervisor {
         Ok(())
     }
 
+    /// Waits for [`TICK_INTERVAL`]. Returns false as soon as the ticker has to end.
+    fn wait_for_tick(&self) -> bool {
+        let is_stopped = self.is_ticker_stopped.lock().unwrap_or_else(PoisonError::into_inner);
+        let waited = self.ticker_wake.wait_timeout_while(is_stopped, TICK_INTERVAL, |is_stopped| !*is_stopped);
+        let (is_stopped, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        !*is_stopped
+    }
+
+    fn stop_ticker(&self) {
+        *self.is_ticker_stopped.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        self.ticker_wake.notify_all();
+
+        // The ticker itself may drop the last handle, and a thread cannot join itself.
+        let ticker = self.ticker.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(ticker) = ticker.filter(|ticker| ticker.thread().id() != std::thread::current().id()) {
+            drop(ticker.join());
+        }
+    }
+
+    /// Each broker's share of the limit for stores in memory, in bytes.
+    pub(super) fn memory_limit_per_broker(&self) -> Option<u64> {
+        self.options.memory_limit.map(|limit| limit.0 / u64::from(self.options.brokers.max(1)))
+    }
+
     /// Starts the nodes of the manifest. `sockets` are those of its brokers.
     fn spawn_all_nodes(&self, sockets: Vec<BrokerSockets>) -> io::Result<()> {
         let controllers = self.lock_manifest().controllers().to_vec();
         let brokers = self.lock_manifest().brokers().to_vec();
-        controllers.into_iter().try_for_each(|member| self.register_and_spawn_broker(member, None))?;
-        brokers
-            .into_iter()
-            .zip(sockets)
-            .try_for_each(|(member, ports)| self.register_and_spawn_broker(member, Some(ports)))
+
+        for member in controllers {
+            self.register_and_spawn_broker(member, None)?;
+        }
+        for (member, ports) in brokers.into_iter().zip(sockets) {
+            self.register_and_spawn_broker(member, Some(ports))?;
+        }
+        Ok(())
     }
 
     /// Adds a node to this host, and starts it. A dedicated controller has no ports.
@@ -249,7 +284,8 @@ impl Supervisor {
         let address = ports.as_ref().map(|ports| ports.first.local_addr()).transpose()?;
         member.port = address.map_or(0, |address| address.port());
         self.lock_manifest().set_port(member.id, member.port);
-        let limit = self.options.memory_limit.map(|limit| limit.0 / u64::from(self.options.brokers.max(1)));
+
+        let limit = self.memory_limit_per_broker();
         let slot = BrokerHandle {
             address,
             status: Arc::default(),
@@ -263,11 +299,13 @@ impl Supervisor {
             logs: Arc::default(),
             member,
         };
+
         let id = slot.member.id;
         match self.client_address(&slot) {
             Some((_, port)) => self.host.lock_observer().observer.add_broker(id, port),
             None => self.host.lock_observer().observer.add_controller_only_node(id, slot.member.rack.clone()),
         }
+
         let mut slots = self.lock_brokers();
         slots.insert(id, slot);
         self.spawn_broker(slots.get_mut(&id).expect("just put in"), ports)
@@ -277,9 +315,11 @@ impl Supervisor {
     fn spawn_broker(&self, slot: &mut BrokerHandle, ports: Option<BrokerSockets>) -> io::Result<()> {
         let id = slot.member.id;
         let cause = self.host.emit(HostHistoryEvent::BrokerStarting { broker: id });
+        // Nothing that the previous run has left in these may reach the new one.
         slot.status = Arc::default();
         slot.mailbox = Arc::default();
         slot.logs = Arc::default();
+
         let splitter = login_frame_splitter(&self.config);
         let link = Arc::new(BrokerClientNetworkLink::new(Arc::clone(&self.host), id));
         let host = Arc::clone(&self.host);
@@ -289,6 +329,7 @@ impl Supervisor {
         service.read_gate.set_closed(self.host.clock.is_paused());
         slot.service = Some(Arc::clone(&service));
         slot.since = self.host.clock.now();
+
         let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
         let setup = BrokerThreadSetup {
             config: self.broker_config(&slot.member, &mut rng),
@@ -308,19 +349,15 @@ impl Supervisor {
             cause: Some(cause),
         };
         drop(rng);
+
         let runtime = self.runtime.handle().clone();
         let status = Arc::clone(&slot.status);
         let host = Arc::clone(&self.host);
         let thread = std::thread::Builder::new().name(format!("broker-{id}")).spawn(move || {
-            let accept_with = Arc::clone(&setup.service);
             let end = run_broker(setup, move || {
-                let Some(ports) = ports else { return };
-                let _inside = runtime.enter();
-                let others = ports.others.into_iter().map(|(port, endpoint)| (port, Some(endpoint)));
-                for (port, endpoint) in std::iter::once((ports.first, None)).chain(others) {
-                    if let Err(error) = acceptor::start_accepting(port, &accept_with, endpoint) {
-                        panic!("cannot accept connections: {error}");
-                    }
+                if let Some(ports) = ports {
+                    let _inside = runtime.enter();
+                    accept_on_all_ports(ports, &service);
                 }
             });
             status.set_phase(BrokerThreadLifecycleState::Ended(end.reason.clone()));
@@ -333,16 +370,22 @@ impl Supervisor {
 
     /// `HOST:PORT,…` as a client wants it.
     pub fn bootstrap_servers(&self) -> String {
-        let addresses = self.lock_brokers().values().filter_map(|slot| self.client_address(slot)).collect::<Vec<_>>();
-        addresses.iter().map(|(host, port)| format_host_port(host, *port)).collect::<Vec<_>>().join(",")
+        let addresses: Vec<_> = self.lock_brokers().values().filter_map(|slot| self.client_address(slot)).collect();
+        let servers: Vec<_> = addresses.iter().map(|(host, port)| format_host_port(host, *port)).collect();
+        servers.join(",")
     }
 
     /// A broker's address for clients without a login. An internal listener is shown only if there is no other plain one.
     pub(super) fn client_address(&self, slot: &BrokerHandle) -> Option<(String, u16)> {
         let own = slot.address?;
+
         let plain = self.extra_listeners.iter().filter(|listener| !listener.is_secured());
-        let is_local = |listener: &ExtraListener| listener.options().is_some_and(|one| one.advertises_loopback());
-        match plain.min_by_key(|listener| !is_local(listener)).filter(|_| self.options.is_plain_listener_internal) {
+        let is_local =
+            |listener: &ExtraListener| listener.options().is_some_and(|options| options.advertises_loopback());
+        // The first that advertises loopback, or else the first.
+        let preferred = plain.min_by_key(|listener| !is_local(listener));
+
+        match preferred.filter(|_| self.options.is_plain_listener_internal) {
             Some(listener) => Some((listener.host.clone(), listener.advertised_port_of(slot.member.id))),
             None => Some((self.options.advertised_host(), own.port())),
         }
@@ -359,10 +402,12 @@ impl Supervisor {
         let mut ports: Vec<(BrokerId, u16)> =
             self.lock_brokers().iter().filter_map(|(id, slot)| Some((*id, slot.address?.port()))).collect();
         ports.sort_by_key(|(id, _)| Some(*id) != first);
+
         let addresses = ports.into_iter().map(|(_, port)| SocketAddr::new(ip, port).to_string());
         addresses.collect::<Vec<_>>().join(",")
     }
 
+    /// Passes the brokers' current addresses to the observer and to the cluster's own clients.
     fn publish_addresses(&self) {
         let servers = self.bootstrap_servers();
         self.host.lock_observer().observer.set_bootstrap_servers(servers);
@@ -416,11 +461,13 @@ impl Supervisor {
                 slot.status.set_phase(BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message }));
             }
         }
+
         // A client that connects after the command is refused. Without power, the port stays open and silent.
         let has_power = !matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(BrokerExitReason::PowerLost));
         if let Some(service) = slot.service.as_ref().filter(|_| has_power) {
             service.wait_ports_closed();
         }
+
         slot.since = self.host.clock.now();
         self.host.history.mark_changed();
     }
@@ -435,18 +482,23 @@ impl Supervisor {
         self.end_broker(id, BrokerTerminationRequest::PowerLoss, BrokerExitReason::PowerLost)
     }
 
+    /// Ends a broker without a controlled shutdown, and waits for its thread. False if it is down.
     fn end_broker(&self, id: BrokerId, mode: BrokerTerminationRequest, reason: BrokerExitReason) -> bool {
         let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot)) else { return false };
         let cause = self.host.emit(HostHistoryEvent::BrokerEnded { broker: id, reason });
+
+        // Clients and other brokers are cut off from here, because the broker's thread may be in a long step.
         if let Some(service) = &slot.service {
             match mode {
-                BrokerTerminationRequest::Kill => service.shut_down(true),
+                BrokerTerminationRequest::Kill => service.shut_down(CloseMode::Reset),
                 BrokerTerminationRequest::PowerLoss => service.stop_io(),
-                BrokerTerminationRequest::Close => service.shut_down(false),
+                BrokerTerminationRequest::Close => service.shut_down(CloseMode::Graceful),
             }
         }
-        self.host.remove_broker(id, mode != BrokerTerminationRequest::PowerLoss, Some(cause));
+        let has_power = mode != BrokerTerminationRequest::PowerLoss;
+        self.host.remove_broker(id, has_power, Some(cause));
+
         slot.mailbox.send_control(PriorityMailboxMessage::Exit(mode));
         self.join_thread(slot);
         slot.status.set_suspended(false);
@@ -462,9 +514,12 @@ impl Supervisor {
             slot.mailbox.push(BrokerMailboxItem::ControlledShutdown { cause: Some(cause) });
             Arc::clone(&slot.status)
         };
-        if !self.wait_until(SHUTDOWN_TIMEOUT, || matches!(status.phase(), BrokerThreadLifecycleState::Ended(_))) {
+
+        let has_ended = || matches!(status.phase(), BrokerThreadLifecycleState::Ended(_));
+        if !self.wait_until(SHUTDOWN_TIMEOUT, has_ended) {
             return self.end_broker(id, BrokerTerminationRequest::Close, BrokerExitReason::Stopped);
         }
+
         // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
         if let Some(slot) = self.lock_brokers().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
             self.join_thread(slot);
@@ -478,6 +533,7 @@ impl Supervisor {
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && !slot.status.is_suspended()) else {
             return false;
         };
+
         slot.status.set_suspended(true);
         slot.since = self.host.clock.now();
         if let Some(service) = &slot.service {
@@ -494,6 +550,7 @@ impl Supervisor {
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_broker_alive(slot) && slot.status.is_suspended()) else {
             return false;
         };
+
         self.host.emit(HostHistoryEvent::Resumed { broker: id });
         slot.status.set_suspended(false);
         slot.since = self.host.clock.now();
@@ -512,13 +569,15 @@ impl Supervisor {
         let mut slots = self.lock_brokers();
         let port_count = self.broker_ids().len();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else { return Ok(false) };
+
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
             // Clients of a machine without power see the reset when the machine is back.
-            service.shut_down(true);
+            service.shut_down(CloseMode::Reset);
             service.read_gate.set_closed(false);
             service.wait_ports_closed();
         }
+
         let Some(address) = slot.address else {
             self.spawn_broker(slot, None)?;
             return Ok(true);
@@ -543,11 +602,13 @@ impl Supervisor {
             return Err(io::Error::other(format!("broker {id} lives")));
         };
         self.join_thread(slot);
+
         let directory = self.random_directory_id();
         self.lock_manifest().replace_disk(id, directory).map_err(io::Error::other)?;
         if let Some(memory) = &mut slot.memory {
             *memory = MemoryStore::new(memory.max_bytes());
         }
+
         slot.member.directory = directory;
         slot.logs = Arc::default();
         self.host.emit(HostHistoryEvent::Wiped { broker: id });
@@ -560,34 +621,44 @@ impl Supervisor {
     /// If there are as many as there can be, or no port is free.
     pub(crate) fn add_broker(&self) -> Result<BrokerId, ClusterStartError> {
         let _one_at_a_time = self.add_broker_lock.lock().unwrap_or_else(PoisonError::into_inner);
+
         let last = self.lock_brokers().values().filter_map(|slot| Some((slot.member.id, slot.address?.port()))).max();
         let (last_id, last_port) = last.unwrap_or((BrokerId(0), self.options.first_port));
+        // A dedicated controller may have the next id.
         let unused = (last_id.0..=i32::MAX).skip(1).map(BrokerId).find(|id| !self.lock_brokers().contains_key(id));
         let id = unused.ok_or_else(|| io::Error::other("there is no higher broker id"))?;
         if self.broker_ids().len() >= usize::from(ClusterOptions::MAX_BROKERS) {
             let reason = format!("there are {} brokers, the most there can be", ClusterOptions::MAX_BROKERS);
             return Err(ClusterStartError::Thread(io::Error::other(reason)));
         }
-        let next_port = if self.options.first_port == 0 || !self.options.ports.is_empty() {
-            0
-        } else {
-            last_port.saturating_add(1)
-        };
-        let mut address = SocketAddr::new(self.options.listen, next_port);
-        if let Some(port) = (next_port == 0).then(|| ports::reserve_port(address)).flatten() {
-            address = port.address;
-            self.reserved_ports.lock().unwrap_or_else(PoisonError::into_inner).push(port);
-        }
-        let first = ports::bind(address).or_else(|_| ports::bind(SocketAddr::new(self.options.listen, 0)))?;
+
         let directory = self.random_directory_id();
-        let ports =
-            BrokerSockets { first, others: bind_extra_listeners(&self.extra_listeners, self.options.listen, id)? };
+        let first = self.bind_port_after(last_port)?;
+        let others = bind_extra_listeners(&self.extra_listeners, self.options.listen, id)?;
+        let ports = BrokerSockets { first, others };
+
         let rack = Racks::least_used(self.lock_manifest().brokers().iter().map(|member| member.rack.as_ref()));
         let member = ManifestBroker { id, port: ports.first.local_addr()?.port(), directory, rack };
         self.lock_manifest().add(member.clone())?;
+
         self.register_and_spawn_broker(member, Some(ports))?;
         self.publish_addresses();
         Ok(id)
+    }
+
+    /// Binds the port of a new broker: the next one if the brokers' ports are consecutive and it is free, or else any.
+    fn bind_port_after(&self, last_port: u16) -> io::Result<TcpListener> {
+        let any_port = SocketAddr::new(self.options.listen, 0);
+        let has_consecutive_ports = self.options.first_port != 0 && self.options.ports.is_empty();
+
+        let mut address = any_port;
+        if has_consecutive_ports {
+            address.set_port(last_port.saturating_add(1));
+        } else if let Some(port) = ports::reserve_port(any_port) {
+            address = port.address;
+            self.reserved_ports.lock().unwrap_or_else(PoisonError::into_inner).push(port);
+        }
+        ports::bind(address).or_else(|_| ports::bind(any_port))
     }
 
     /// Removes a broker that is down, with its files. False if it is running or not known.
@@ -597,17 +668,21 @@ impl Supervisor {
     pub(crate) fn remove_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
         let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_broker_alive(slot)) else { return Ok(false) };
+
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
-            service.shut_down(true);
+            service.shut_down(CloseMode::Reset);
             // The next broker may get its port.
             service.wait_ports_closed();
         }
+
         slots.remove(&id);
+        // Replacing the disk deletes the files, in a way that the next start completes if it is interrupted.
         let directory = self.random_directory_id();
         self.lock_manifest().replace_disk(id, directory)?;
         drop(slots);
         self.lock_manifest().remove(id)?;
+
         self.host.lock_observer().observer.remove_broker(id);
         self.publish_addresses();
         self.host.history.mark_changed();
@@ -619,13 +694,16 @@ impl Supervisor {
         if !self.host.clock.set_paused(is_paused) {
             return false;
         }
+
         for slot in self.lock_brokers().values() {
-            let silent =
+            // Resuming time must not let a broker read that is suspended or without power.
+            let is_halted =
                 matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) || slot.status.is_suspended();
-            if let Some(service) = slot.service.as_ref().filter(|_| !silent) {
+            if let Some(service) = slot.service.as_ref().filter(|_| !is_halted) {
                 service.read_gate.set_closed(is_paused);
             }
         }
+
         self.host.emit(HostHistoryEvent::Paused { is_paused });
         self.update_workload_speed();
         self.wake_all();
@@ -656,22 +734,22 @@ impl Supervisor {
 
     /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are left out.
     pub(super) fn fetch_snapshots(&self, scopes: &BTreeMap<BrokerId, BrokerSnapshotScope>) -> Vec<BrokerSnapshot> {
-        let receivers: Vec<Receiver<BrokerSnapshot>> = self
-            .lock_brokers()
-            .iter()
-            .filter(|(_, slot)| slot.status.phase() == BrokerThreadLifecycleState::Running)
-            .filter_map(|(id, slot)| {
-                let (reply, receiver) = channel();
-                let scope = scopes.get(id).cloned().unwrap_or_default();
-                slot.mailbox.send_control(PriorityMailboxMessage::Snapshot { scope, reply }).then_some(receiver)
-            })
-            .collect();
+        let mut receivers: Vec<Receiver<BrokerSnapshot>> = Vec::new();
+        for (id, slot) in self.lock_brokers().iter() {
+            if slot.status.phase() != BrokerThreadLifecycleState::Running {
+                continue;
+            }
+            let (reply, receiver) = channel();
+            let scope = scopes.get(id).cloned().unwrap_or_default();
+            if slot.mailbox.send_control(PriorityMailboxMessage::Snapshot { scope, reply }) {
+                receivers.push(receiver);
+            }
+        }
+
+        // All brokers share one timeout.
         let until = std::time::Instant::now() + SNAPSHOT_TIMEOUT;
-        let responses = receivers.into_iter().filter_map(|receiver| {
-            let left = until.saturating_duration_since(std::time::Instant::now());
-            receiver.recv_timeout(left).ok()
-        });
-        responses.collect()
+        let time_left = || until.saturating_duration_since(std::time::Instant::now());
+        receivers.into_iter().filter_map(|receiver| receiver.recv_timeout(time_left()).ok()).collect()
     }
 
     /// Waits until a condition holds, and checks it after every change. Returns whether it holds in time.
@@ -682,12 +760,13 @@ impl Supervisor {
             if is_true() {
                 return true;
             }
+
             let left = until.saturating_duration_since(std::time::Instant::now());
             if left.is_zero() {
                 return false;
             }
             // Some conditions change without an event.
-            version = self.host.history.wait_for_change(version, left.min(Duration::from_millis(20)));
+            version = self.host.history.wait_for_change(version, left.min(CONDITION_POLL_INTERVAL));
         }
     }
 
@@ -696,7 +775,9 @@ impl Supervisor {
         if self.is_stopped.swap(true, Ordering::SeqCst) {
             return;
         }
+
         self.workload.shut_down();
+
         // This works while time is paused, too. All are ended at once, then each is waited for.
         for slot in self.lock_brokers().values() {
             slot.mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Close));
@@ -706,16 +787,11 @@ impl Supervisor {
             slot.mailbox.send_control(PriorityMailboxMessage::Exit(BrokerTerminationRequest::Close));
             self.join_thread(slot);
             if let Some(service) = slot.service.take() {
-                service.shut_down(false);
+                service.shut_down(CloseMode::Graceful);
             }
         }
-        *self.ticker_stop.0.lock().unwrap_or_else(PoisonError::into_inner) = true;
-        self.ticker_stop.1.notify_all();
-        let ticker = self.ticker.lock().unwrap_or_else(PoisonError::into_inner).take();
-        // The ticker itself may be the last to hold this.
-        if let Some(ticker) = ticker.filter(|ticker| ticker.thread().id() != std::thread::current().id()) {
-            drop(ticker.join());
-        }
+
+        self.stop_ticker();
     }
 
     /// Reports an event of the host.
@@ -730,25 +806,43 @@ impl Drop for Supervisor {
     }
 }
 
+/// Accepts connections on all ports of a broker. Call it inside the runtime.
+///
+/// # Panics
+/// If the runtime cannot watch a port. On the broker's thread, that is a crash of the broker.
+fn accept_on_all_ports(ports: BrokerSockets, service: &Arc<SocketServer>) {
+    let others = ports.others.into_iter().map(|(port, endpoint)| (port, Some(endpoint)));
+    for (port, endpoint) in std::iter::once((ports.first, None)).chain(others) {
+        if let Err(error) = acceptor::start_accepting(port, service, endpoint) {
+            panic!("cannot accept connections: {error}");
+        }
+    }
+}
+
+/// Whether a broker starts, runs or is suspended.
 pub(super) fn is_broker_alive(slot: &BrokerHandle) -> bool {
     slot.thread.is_some() && !matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_))
 }
 
+/// The brokers' settings: the defaults, then those of a secure cluster, then the user's.
 fn cluster_config(
     options: &ClusterOptions,
     manifest: &ClusterMembershipFile,
 ) -> Result<ClusterConfig, ClusterStartError> {
     let mut config = ClusterConfig::for_timing(options.timing, manifest.cluster_id(), manifest.brokers().len());
-    let secured = if options.is_secure { &SECURE_DEFAULTS[..] } else { &[] };
-    let secured = secured.iter().map(|(key, value)| KeyValueArg { key: (*key).to_owned(), value: (*value).to_owned() });
     config.streams.is_on = true;
     config.log_dirs = manifest.log_dir_count();
     // With racks, consumers read from the replica in theirs.
     config.clients.selects_by_rack = manifest.brokers().iter().any(|member| member.rack.is_some());
-    for setting in secured.chain(options.settings.iter().cloned()) {
+
+    let secure_defaults = if options.is_secure { &SECURE_DEFAULTS[..] } else { &[] };
+    let secure_defaults =
+        secure_defaults.iter().map(|(key, value)| KeyValueArg { key: (*key).to_owned(), value: (*value).to_owned() });
+    for setting in secure_defaults.chain(options.settings.iter().cloned()) {
         set_static_config(&mut config, &setting.key, &setting.value)
             .map_err(|error| ClusterStartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
     }
+
     add_anonymous_super_user(options, &mut config.access.super_users).map_err(ClusterStartError::Settings)?;
     let is_set = |name: &str| options.settings.iter().any(|setting| setting.key.trim() == name);
     align_timeouts(&mut config, is_set).map_err(|error| ClusterStartError::Settings(error.to_string()))?;
@@ -771,6 +865,7 @@ fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> Observed
         (_, DataDirLocation::Ephemeral) => Some("The records of this run are not kept.".to_owned()),
         _ => None,
     };
+
     ObservedClusterInfo {
         name: "local".to_owned(),
         bootstrap_servers: String::new(),
@@ -784,6 +879,7 @@ fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> Observed
 
 /// `connections.max.idle.ms`: ten minutes by default, and no limit if it is negative.
 fn idle_timeout(config: &ClusterConfig) -> Option<Duration> {
-    let set = config.properties.get("connections.max.idle.ms").and_then(|value| value.parse::<i64>().ok());
-    u64::try_from(set.unwrap_or(IDLE_MAX_MS)).ok().map(|idle_max_ms| Duration::from_millis(idle_max_ms.max(1)))
+    let configured = config.properties.get("connections.max.idle.ms").and_then(|value| value.parse::<i64>().ok());
+    let idle_max_ms = u64::try_from(configured.unwrap_or(IDLE_MAX_MS)).ok()?;
+    Some(Duration::from_millis(idle_max_ms.max(1)))
 }

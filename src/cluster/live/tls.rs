@@ -64,16 +64,20 @@ impl TlsSession {
         READ_BUFFER.with_borrow_mut(|input| {
             input.resize(READ_BYTES, 0);
             let read = stream.try_read(input)?;
+
             let mut session = self.lock();
             let decrypted = decrypt(&mut session, &input[..read], buffer);
             if decrypted.is_err() {
                 // The alert. A client that does not read it sees the connection end.
                 drop(flush_tls(&mut session, stream));
             }
-            match decrypted? {
-                (0, false) if read > 0 => Err(io::ErrorKind::WouldBlock.into()),
-                (decrypted, _) => Ok(decrypted),
+
+            // Input that has only a part of a record, or of the handshake, must not look like the end of the stream.
+            let Decrypted { bytes, is_closed } = decrypted?;
+            if bytes == 0 && !is_closed && read > 0 {
+                return Err(io::ErrorKind::WouldBlock.into());
             }
+            Ok(bytes)
         })
     }
 
@@ -84,9 +88,10 @@ impl TlsSession {
     pub(crate) fn try_write_vectored(&self, stream: &TcpStream, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
         let mut session = self.lock();
         let encrypted = session.writer().write_vectored(pieces)?;
-        let is_out = flush_tls(&mut session, stream)?;
+        let is_flushed = flush_tls(&mut session, stream)?;
         match encrypted {
-            0 if is_out => Ok(session.writer().write_vectored(pieces)?),
+            // The buffer was full, and has space now.
+            0 if is_flushed => Ok(session.writer().write_vectored(pieces)?),
             0 => Err(io::ErrorKind::WouldBlock.into()),
             encrypted => Ok(encrypted),
         }
@@ -123,28 +128,37 @@ impl TlsSession {
     }
 }
 
-/// Decrypts input. Returns the number of decrypted bytes, and whether the client has sent `close_notify`.
-fn decrypt(session: &mut ServerConnection, mut input: &[u8], buffer: &mut BytesMut) -> io::Result<(usize, bool)> {
+/// The result of decrypting input.
+struct Decrypted {
+    bytes: usize,
+    /// Whether the client has sent `close_notify`.
+    is_closed: bool,
+}
+
+/// Decrypts input, and appends it to `buffer`.
+fn decrypt(session: &mut ServerConnection, mut input: &[u8], buffer: &mut BytesMut) -> io::Result<Decrypted> {
     let before = buffer.len();
     while !input.is_empty() {
         session.read_tls(&mut input)?;
         session
             .process_new_packets()
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, describe_tls_error(&error)))?;
+
         let mut reader = session.reader();
         // An error: the input has no more data.
         while let Ok(decrypted) = reader.fill_buf() {
             let count = decrypted.len();
             if count == 0 {
-                return Ok((buffer.len() - before, true));
+                return Ok(Decrypted { bytes: buffer.len() - before, is_closed: true });
             }
             buffer.extend_from_slice(decrypted);
             reader.consume(count);
         }
     }
-    Ok((buffer.len() - before, false))
+    Ok(Decrypted { bytes: buffer.len() - before, is_closed: false })
 }
 
+/// Writes the encrypted data that the socket takes. True when nothing is left.
 fn flush_tls(session: &mut ServerConnection, stream: &TcpStream) -> io::Result<bool> {
     while session.wants_write() {
         match session.write_tls(&mut NonBlockingSocketWriter(stream)) {

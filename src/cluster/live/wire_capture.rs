@@ -30,7 +30,7 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// What happened to a message.
 enum CaptureEventKind {
-    Sent(CapturedMessageEndpoint, CapturedMessageEndpoint, Box<CapturedMessageBody>),
+    Sent { from: CapturedMessageEndpoint, to: CapturedMessageEndpoint, body: Box<CapturedMessageBody> },
     Held,
     Arrived,
     Lost(&'static str),
@@ -49,6 +49,8 @@ struct WireCaptureQueue {
 }
 
 impl WireCaptureQueue {
+    /// Adds an event without ever waiting. It is lost if the reader has the lock, and the oldest is if the queue is
+    /// full.
     fn push(&self, event: WireCaptureEvent) {
         let mut events = match self.events.try_lock() {
             Ok(events) => events,
@@ -58,6 +60,7 @@ impl WireCaptureQueue {
                 return;
             }
         };
+
         if events.len() == QUEUE_MAX {
             events.pop_front();
             self.lost.fetch_add(1, Ordering::Relaxed);
@@ -122,11 +125,11 @@ impl WireRecorder {
             0..=BODY_BYTES_MAX_U64 => CapturedMessageBody::Peer(message.clone()),
             size => CapturedMessageBody::Outline(CapturedMessageHeader::from_peer(message, size)),
         };
-        let kind = CaptureEventKind::Sent(
-            CapturedMessageEndpoint::Broker(from),
-            CapturedMessageEndpoint::Broker(to),
-            Box::new(body),
-        );
+        let kind = CaptureEventKind::Sent {
+            from: CapturedMessageEndpoint::Broker(from),
+            to: CapturedMessageEndpoint::Broker(to),
+            body: Box::new(body),
+        };
         self.push(from, WireCaptureEvent { at, key: peer_message_key(from, to, message), kind });
     }
 
@@ -142,10 +145,8 @@ impl WireRecorder {
 
     /// A broker receives a message of another one.
     pub(crate) fn record_peer_arrived(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
-        self.push(
-            to,
-            WireCaptureEvent { at, key: peer_message_key(from, to, message), kind: CaptureEventKind::Arrived },
-        );
+        let key = peer_message_key(from, to, message);
+        self.push(to, WireCaptureEvent { at, key, kind: CaptureEventKind::Arrived });
     }
 
     /// A broker receives a client's request, or it is lost.
@@ -164,11 +165,12 @@ impl WireRecorder {
             0..=BODY_BYTES_MAX => CapturedMessageBody::Request(header.clone(), request.clone()),
             _ => CapturedMessageBody::Outline(CapturedMessageHeader::from_client(header, false, bytes)),
         };
-        let kind = CaptureEventKind::Sent(
-            client_endpoint(connection, header),
-            CapturedMessageEndpoint::Broker(broker),
-            Box::new(body),
-        );
+
+        let kind = CaptureEventKind::Sent {
+            from: client_endpoint(connection, header),
+            to: CapturedMessageEndpoint::Broker(broker),
+            body: Box::new(body),
+        };
         self.push(broker, WireCaptureEvent { at, key, kind });
         self.push(broker, WireCaptureEvent { at, key, kind: delivery_kind(is_lost) });
     }
@@ -189,11 +191,12 @@ impl WireRecorder {
             0..=BODY_BYTES_MAX => CapturedMessageBody::Response(header.clone(), response.clone()),
             _ => CapturedMessageBody::Outline(CapturedMessageHeader::from_client(header, true, bytes)),
         };
-        let kind = CaptureEventKind::Sent(
-            CapturedMessageEndpoint::Broker(broker),
-            client_endpoint(connection, header),
-            Box::new(body),
-        );
+
+        let kind = CaptureEventKind::Sent {
+            from: CapturedMessageEndpoint::Broker(broker),
+            to: client_endpoint(connection, header),
+            body: Box::new(body),
+        };
         self.push(broker, WireCaptureEvent { at, key, kind });
         self.push(broker, WireCaptureEvent { at, key, kind: delivery_kind(is_lost) });
     }
@@ -209,24 +212,13 @@ impl WireRecorder {
         let queues: Vec<Arc<WireCaptureQueue>> =
             self.queues.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
         let mut captured = self.lock_messages();
-        let mut events = std::mem::take(&mut captured.unmatched);
-        let known = events.len();
-        for queue in &queues {
-            captured.lost += queue.lost.swap(0, Ordering::Relaxed);
-            events.append(&mut drain_queue(queue).into());
-        }
-        let mut numbered: Vec<(bool, WireCaptureEvent)> =
-            events.into_iter().enumerate().map(|(number, event)| (number < known, event)).collect();
-        // A message is sent before it arrives.
-        numbered.sort_by_key(|(_, event)| (event.at, !matches!(event.kind, CaptureEventKind::Sent(..))));
-        for (is_old, event) in numbered {
-            if let Some(early) = captured.apply(event).filter(|_| !is_old) {
-                captured.unmatched.push(early);
-            }
-        }
-        captured
-            .ring
-            .drop_in_flight(now, |to| matches!(to, CapturedMessageEndpoint::Broker(id) if !running.contains(id)));
+        captured.apply_queued_events(&queues);
+
+        // A message to a broker that has ended never arrives.
+        let has_ended =
+            |to: &CapturedMessageEndpoint| matches!(to, CapturedMessageEndpoint::Broker(id) if !running.contains(id));
+        captured.ring.drop_in_flight(now, has_ended);
+
         let mut view = captured.ring.messages_view(request, is_paused);
         view.at_us = now.0 / 1_000;
         view.lost = captured.lost;
@@ -243,11 +235,35 @@ fn drain_queue(queue: &WireCaptureQueue) -> VecDeque<WireCaptureEvent> {
 }
 
 impl CapturedMessages {
+    /// Empties the queues into the ring. The queues are not emptied at the same moment, so an event can come before its
+    /// message. Such an event gets one more attempt in the next call.
+    fn apply_queued_events(&mut self, queues: &[Arc<WireCaptureQueue>]) {
+        let mut events = std::mem::take(&mut self.unmatched);
+        let retry_count = events.len();
+        for queue in queues {
+            self.lost += queue.lost.swap(0, Ordering::Relaxed);
+            events.append(&mut drain_queue(queue).into());
+        }
+
+        // A message is sent before it arrives, also within the same moment.
+        let mut numbered: Vec<(usize, WireCaptureEvent)> = events.into_iter().enumerate().collect();
+        numbered.sort_by_key(|(_, event)| (event.at, !matches!(event.kind, CaptureEventKind::Sent { .. })));
+
+        for (number, event) in numbered {
+            let is_retry = number < retry_count;
+            if let Some(unmatched) = self.apply(event)
+                && !is_retry
+            {
+                self.unmatched.push(unmatched);
+            }
+        }
+    }
+
     /// Applies an event, or returns it if its message is not known.
     fn apply(&mut self, event: WireCaptureEvent) -> Option<WireCaptureEvent> {
         let WireCaptureEvent { at, key, kind } = event;
         let is_known = match kind {
-            CaptureEventKind::Sent(from, to, body) => {
+            CaptureEventKind::Sent { from, to, body } => {
                 self.ring.record_sent(at, key, from, to, *body);
                 return None;
             }
