@@ -13,36 +13,41 @@ use kafkarium_protocol::ids::BrokerId;
 /// for processes are no edits: a host observes their result.
 pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
     use FaultEdit::{Heal, Set};
-    let for_each = |selector: &BrokerSelector, edit: &dyn Fn(BrokerId) -> FaultEdit| match selector {
+    let per_broker = |selector: &BrokerSelector, edit: &dyn Fn(BrokerId) -> FaultEdit| match selector {
         BrokerSelector::Ids(ids) => Some(ids.iter().copied().map(edit).collect()),
         _ => None,
     };
+
     match command {
         Command::Link(command) => {
-            Some(command.link_selector().directed_links().into_iter().map(|link| link_edit(command, link)).collect())
+            let links = command.link_selector().directed_links();
+            Some(links.into_iter().map(|link| link_edit(command, link)).collect())
         }
         Command::Drop(DropMessageCommand::Next { traffic, broker, count }) => Some(vec![Set(Fault::DropMessages {
             traffic: *traffic,
             broker: broker.as_ref().and_then(BrokerSelector::single_id),
             count: *count,
         })]),
+        // `fail` without an error ends the injected errors of its API.
         Command::ClientFault(ClientFaultCommand::Fail(args)) if args.error.is_none() => {
             Some(vec![Heal(FaultTarget::Requests(args.api))])
         }
         Command::ClientFault(ClientFaultCommand::Fail(args)) => Some(vec![Set(Fault::FailRequests(args.clone()))]),
         Command::Disk(command) => match command {
-            DiskFaultCommand::Slow { who, by } => for_each(who, &|id| Set(Fault::Disk(id, DiskFault::Slow(*by)))),
-            DiskFaultCommand::Full { who } => for_each(who, &|id| Set(Fault::Disk(id, DiskFault::Full))),
-            DiskFaultCommand::Fail { who } => for_each(who, &|id| Set(Fault::Disk(id, DiskFault::Failing))),
-            DiskFaultCommand::Heal { who } => for_each(who, &|id| Heal(FaultTarget::Disk(id))),
+            DiskFaultCommand::Slow { who, by } => per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Slow(*by)))),
+            DiskFaultCommand::Full { who } => per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Full))),
+            DiskFaultCommand::Fail { who } => per_broker(who, &|id| Set(Fault::Disk(id, DiskFault::Failing))),
+            DiskFaultCommand::Heal { who } => per_broker(who, &|id| Heal(FaultTarget::Disk(id))),
             DiskFaultCommand::Corrupt { .. } => None,
         },
         Command::Clock(command) => match command {
-            ClockSkewCommand::Skew(args) => for_each(&args.brokers, &|id| Set(Fault::ClockSkew(id, args.skew.millis))),
+            ClockSkewCommand::Skew(args) => {
+                per_broker(&args.brokers, &|id| Set(Fault::ClockSkew(id, args.skew.millis)))
+            }
         },
         Command::Cert(command) => match command {
-            CertCommand::Expire { who } => for_each(who, &|id| Set(Fault::CertExpired(id))),
-            CertCommand::Renew { who } => for_each(who, &|id| Heal(FaultTarget::Certificate(id))),
+            CertCommand::Expire { who } => per_broker(who, &|id| Set(Fault::CertExpired(id))),
+            CertCommand::Renew { who } => per_broker(who, &|id| Heal(FaultTarget::Certificate(id))),
             CertCommand::Rotate => None,
         },
         Command::User(command) => Some(vec![match command.clone() {
@@ -62,6 +67,7 @@ pub fn fault_edits(command: &Command) -> Option<Vec<FaultEdit>> {
     }
 }
 
+/// What a command does to one direction of a link.
 fn link_edit(command: &LinkFaultCommand, link: Link) -> FaultEdit {
     let fault = match *command {
         LinkFaultCommand::Cut { .. } => LinkFault::Cut,
@@ -76,11 +82,14 @@ fn link_edit(command: &LinkFaultCommand, link: Link) -> FaultEdit {
     FaultEdit::Set(Fault::Link(link, fault))
 }
 
+/// The selector of one broker.
 fn only(broker: BrokerId) -> BrokerSelector {
     BrokerSelector::Ids(vec![broker])
 }
 
-fn one_way((from, to): Link) -> LinkSelector {
+/// The selector of one direction of a link.
+fn one_way(link: Link) -> LinkSelector {
+    let (from, to) = link;
     LinkSelector::new(vec![from], vec![to], true)
 }
 

@@ -22,6 +22,7 @@ pub struct FaultEntry {
     pub(crate) since: Instant,
     /// How many more messages it acts on; `None`: no limit.
     pub(crate) remaining: Option<u32>,
+    /// When it ends by itself; `None`: never.
     until: Option<Instant>,
     /// The host causes the effect by other means, and only lists it here: see [`FaultSet::set_observed`].
     pub is_observed: bool,
@@ -30,6 +31,7 @@ pub struct FaultEntry {
 }
 
 impl FaultEntry {
+    /// Whether it has neither used up its messages nor expired.
     pub(crate) fn is_active(&self, now: Instant) -> bool {
         self.remaining != Some(0) && self.until.is_none_or(|until| now < until)
     }
@@ -125,35 +127,48 @@ impl FaultSet {
     pub fn apply(&mut self, edits: &[FaultEdit], now: Instant) -> FaultChange {
         self.revision += 1;
         self.entries.retain(|entry| entry.is_active(now));
+
         let mut change = FaultChange::default();
         for edit in edits {
-            let FaultEdit::Set(fault) = edit else {
-                change.ended.extend(self.entries.extract_if(.., |entry| edit.ends(&entry.fault)));
-                continue;
-            };
-            let previous = self.entries.iter().position(|entry| !entry.is_observed && edit.ends(&entry.fault));
-            match previous.map(|index| self.entries.remove(index)) {
-                Some(same) if same.fault == *fault => self.entries.push(same),
-                previous => {
-                    change.ended.extend(previous);
-                    if !fault.is_zero() {
-                        let entry = self.new_entry(fault.clone(), now);
-                        self.entries.push(entry.clone());
-                        change.began.push(entry);
-                    }
+            match edit {
+                FaultEdit::Set(fault) => self.set_fault(fault, now, &mut change),
+                FaultEdit::Remove(_) | FaultEdit::Heal(_) => {
+                    change.ended.extend(self.entries.extract_if(.., |entry| edit.ends(&entry.fault)));
                 }
             }
         }
         change
     }
 
+    /// Begins a fault in place of its earlier value, and adds the difference to `change`.
+    fn set_fault(&mut self, fault: &Fault, now: Instant, change: &mut FaultChange) {
+        let index = self.entries.iter().position(|entry| !entry.is_observed && fault.replaces(&entry.fault));
+        if let Some(previous) = index.map(|index| self.entries.remove(index)) {
+            if previous.fault == *fault {
+                // A repeated fault is no change. It keeps its id, and becomes the newest.
+                self.entries.push(previous);
+                return;
+            }
+            change.ended.push(previous);
+        }
+
+        if !fault.is_zero() {
+            let entry = self.new_entry(fault.clone(), now);
+            self.entries.push(entry.clone());
+            change.began.push(entry);
+        }
+    }
+
     /// Removes the faults that a change began, and restores the values before it. A newer value stays.
     pub fn revert(&mut self, change: &FaultChange, now: Instant) -> FaultChange {
         self.revision += 1;
         self.entries.retain(|entry| entry.is_active(now));
-        let ended =
-            self.entries.extract_if(.., |entry| change.began.iter().any(|began| began.id == entry.id)).collect();
-        let restored = change.ended.iter().filter(|old| !self.injected().any(|fault| fault.replaces(&old.fault)));
+
+        let began_with_change = |entry: &FaultEntry| change.began.iter().any(|began| began.id == entry.id);
+        let ended = self.entries.extract_if(.., |entry| began_with_change(entry)).collect();
+
+        let has_newer_value = |old: &FaultEntry| self.injected().any(|fault| fault.replaces(&old.fault));
+        let restored = change.ended.iter().filter(|old| !has_newer_value(old));
         let began: Vec<FaultEntry> = restored.map(|old| FaultEntry { since: now, ..old.clone() }).collect();
         self.entries.extend_from_slice(&began);
         FaultChange { began, ended }
@@ -164,6 +179,8 @@ impl FaultSet {
     pub fn set_observed(&mut self, faults: Vec<Fault>, now: Instant) {
         self.revision += 1;
         self.entries.retain(|entry| !entry.is_observed || faults.contains(&entry.fault));
+
+        // A fault that was observed before keeps its id and its start.
         for fault in faults {
             if !self.entries.iter().any(|entry| entry.is_observed && entry.fault == fault) {
                 let entry = FaultEntry { is_observed: true, ..self.new_entry(fault, now) };
@@ -172,6 +189,7 @@ impl FaultSet {
         }
     }
 
+    /// An entry with the next id, and with the limits that the fault has of its own.
     fn new_entry(&mut self, fault: Fault, now: Instant) -> FaultEntry {
         self.last_id += 1;
         let (remaining, lasts) = match &fault {
@@ -208,6 +226,7 @@ impl FaultSet {
         faults
     }
 
+    /// The combined faults of a broker's disk.
     pub fn disk_faults(&self, broker: BrokerId) -> DiskFaults {
         let mut faults = DiskFaults::default();
         for fault in self.injected() {
@@ -224,6 +243,7 @@ impl FaultSet {
         faults
     }
 
+    /// The combined faults of a background consumer.
     pub fn consumer_faults(&self, name: &str) -> ConsumerFaults {
         let mut faults = ConsumerFaults::default();
         for fault in self.injected() {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: `undo` restores the faults from before the last command, except those that a later command has healed.
 
-use crate::{FaultChange, FaultEdit, FaultSet, fault_edits};
+use crate::{Fault, FaultChange, FaultEdit, FaultSet, fault_edits};
 use kafkarium_base::time::Instant;
 use kafkarium_command::Command;
 
@@ -34,6 +34,9 @@ impl UndoEntry {
             UndoEntry::Opposite(opposite) => return UndoAction::Execute(Box::new(opposite.clone())),
             UndoEntry::Faults { command, change } => (command, change),
         };
+
+        // The opposite command may end more than this one began, or not restore an earlier value. So both ways are
+        // tried on copies.
         if let Some(opposite) = command.undo_command()
             && let Some(edits) = fault_edits(&opposite)
         {
@@ -64,20 +67,25 @@ impl UndoStack {
 
     /// Forgets the faults that these edits have ended, and the values before them.
     pub fn forget_healed(&mut self, edits: &[FaultEdit]) {
+        let is_healed = |fault: &Fault| edits.iter().any(|edit| edit.ends(fault));
         self.0.retain_mut(|entry| {
             let UndoEntry::Faults { command, change } = entry else { return true };
-            let is_healed = |fault: &_| edits.iter().any(|edit| edit.ends(fault));
             change.began.retain(|entry| !is_healed(&entry.fault));
             change.ended.retain(|entry| !is_healed(&entry.fault));
-            // A command that has repeated a fault has an empty change from the start.
-            let mut own = fault_edits(command).into_iter().flatten();
-            !change.is_empty() || !own.any(|edit| matches!(&edit, FaultEdit::Set(fault) if is_healed(fault)))
+            if !change.is_empty() {
+                return true;
+            }
+
+            // A command that has repeated a fault has an empty change from the start. It stays until that fault is healed.
+            let mut own_edits = fault_edits(command).into_iter().flatten();
+            !own_edits.any(|edit| matches!(&edit, FaultEdit::Set(fault) if is_healed(fault)))
         });
     }
 
     /// Records any other successful command.
     pub fn record_command(&mut self, command: &Command) {
         self.0.retain(|entry| !matches!(entry, UndoEntry::Opposite(opposite) if command.supersedes_undo(opposite)));
+
         // These end a pause or a suspension, which `undo` does not bring back.
         if !matches!(command, Command::Run { .. } | Command::Resume { .. })
             && let Some(opposite) = command.undo_command()
@@ -86,6 +94,7 @@ impl UndoStack {
         }
     }
 
+    /// Adds an entry. If the stack is full, it forgets the oldest.
     pub fn push(&mut self, entry: UndoEntry) {
         if self.0.len() == DEPTH_MAX {
             self.0.remove(0);

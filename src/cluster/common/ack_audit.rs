@@ -19,7 +19,7 @@ use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_view::LedgerView;
 use kafkarium_view::cluster_api::{LostOffsetRange, TopicLedger};
 use kafkarium_view::ledger::{AckedRecordLoss, LedgerReport};
@@ -68,11 +68,13 @@ impl AckAuditPendingBatches {
             self.partitions.retain(|id, _| image.partition(*id).is_some());
             self.prune_above = 2 * self.partitions.len();
         }
+
         let batches = self.partitions.entry(*partition).or_default();
         // Later batches of an earlier leadership were truncated.
         while batches.back().is_some_and(|batch| batch.base_offset >= *first) {
             batches.pop_back();
         }
+
         if batches.len() >= UNACKED_MAX {
             batches.pop_front();
         }
@@ -87,8 +89,8 @@ impl AckAuditPendingBatches {
     /// Removes the acknowledged batch at an offset.
     fn remove(&mut self, id: PartitionId, base_offset: i64) -> Option<BatchOffsetsAndChecksum> {
         let batches = self.partitions.get_mut(&id)?;
-        let at = batches.binary_search_by_key(&base_offset, |batch| batch.base_offset).ok()?;
-        batches.remove(at)
+        let index = batches.binary_search_by_key(&base_offset, |batch| batch.base_offset).ok()?;
+        batches.remove(index)
     }
 
     /// Records the batches that a response acknowledges. A batch of an earlier request, perhaps to a leader that failed
@@ -101,22 +103,35 @@ impl AckAuditPendingBatches {
         acks: Acks,
     ) {
         for topic in &response.responses {
+            // Newer versions of Produce name a topic by its id only.
+            let by_id = Some(topic.topic_id).filter(|id| !id.is_nil()).map(TopicId);
             let by_name = || broker.metadata_image().topic_by_name(topic.name.as_str()).map(|topic| topic.id);
-            let by_id = Some(topic.topic_id).filter(|id| !id.is_nil()).map(kafkarium_protocol::ids::TopicId);
-            let Some(id) = by_id.or_else(by_name) else { continue };
-            for partition in
-                topic.partition_responses.iter().filter(|partition| partition.error_code == ErrorCode::None.code())
-            {
-                let id = PartitionId::new(id, partition.index);
-                let own = self.remove(id, partition.base_offset);
-                let repeated =
-                    || batch_at(broker, store, id, partition.base_offset).filter(|it| !audit.was_batch_acked(id, *it));
-                if let Some(fingerprint) = own.or_else(repeated) {
+            let Some(topic_id) = by_id.or_else(by_name) else { continue };
+
+            for partition in &topic.partition_responses {
+                if partition.error_code != ErrorCode::None.code() {
+                    continue;
+                }
+
+                let id = PartitionId::new(topic_id, partition.index);
+                let pending = self.remove(id, partition.base_offset);
+                let retried = || {
+                    batch_at(broker, store, id, partition.base_offset)
+                        .filter(|batch| !audit.was_batch_acked(id, *batch))
+                };
+                if let Some(fingerprint) = pending.or_else(retried) {
                     audit.track_batch(id, fingerprint, acks, broker.metadata_image());
                 }
             }
         }
     }
+}
+
+/// Lost batches of which only a summary is kept.
+#[derive(Debug, Clone, Copy)]
+struct EvictedLoss {
+    records: u64,
+    first_batch: BatchOffsetsAndChecksum,
 }
 
 /// The acknowledged batches of one partition, by the result of their check.
@@ -132,8 +147,8 @@ struct PartitionAckAudit {
     missing: Vec<BatchOffsetsAndChecksum>,
     /// The unchecked batches that the previous leader lacked. They stay lost if retention has passed their offsets.
     missing_before: BTreeSet<BatchOffsetsAndChecksum>,
-    /// The lost records whose batches were evicted, and the first of these batches. No later leader is checked for them.
-    evicted_loss: Option<(u64, BatchOffsetsAndChecksum)>,
+    /// The lost batches that were evicted. No later leader is checked for them.
+    evicted_loss: Option<EvictedLoss>,
     /// The leader epoch of these results.
     epoch: i32,
     /// A producer has written to it with acks=1.
@@ -147,6 +162,28 @@ impl PartitionAckAudit {
         self.unchecked.len() + self.present.len() + self.missing.len()
     }
 
+    /// Adds the counts and the lost ranges of this partition to the ledger of its topic.
+    fn add_to_ledger(&self, ledger: &mut TopicLedger, partition: i32, has_leader_responded: bool) {
+        ledger.acked += self.acked;
+        ledger.lost += count_records(&self.missing) + self.evicted_loss.map_or(0, |loss| loss.records);
+        ledger.unchecked += count_records(&self.unchecked);
+        if !has_leader_responded {
+            // It may have lost what an earlier check has found.
+            ledger.unchecked += count_records(&self.present);
+        }
+
+        let mut missing = self.missing.clone();
+        missing.extend(self.evicted_loss.map(|loss| loss.first_batch));
+        missing.sort_unstable_by_key(|batch| batch.base_offset);
+
+        // Batches that touch or overlap form one range.
+        let runs = missing.chunk_by(|batch, next| batch.last_offset() + 1 >= next.base_offset);
+        for run in runs.take(LOST_RANGES_MAX.saturating_sub(ledger.losses.len())) {
+            let last_offset = run.iter().map(|batch| batch.last_offset()).max().unwrap_or(0);
+            ledger.losses.push(LostOffsetRange { partition, first_offset: run[0].base_offset, last_offset });
+        }
+    }
+
     /// Applies the results for the first unchecked batches.
     fn apply_results(&mut self, result: LeaderAckAuditReply) {
         if result.epoch > self.epoch {
@@ -156,6 +193,7 @@ impl PartitionAckAudit {
             let again: Vec<BatchOffsetsAndChecksum> = self.missing.drain(..).chain(self.present.drain(..)).collect();
             self.unchecked.extend(again);
         }
+
         for status in result.statuses {
             let Some(fingerprint) = self.unchecked.pop_front() else { return };
             let was_missing = self.missing_before.remove(&fingerprint);
@@ -166,6 +204,10 @@ impl PartitionAckAudit {
             }
         }
     }
+}
+
+fn count_records<'a>(batches: impl IntoIterator<Item = &'a BatchOffsetsAndChecksum>) -> u64 {
+    batches.into_iter().map(|batch| batch.record_count()).sum()
 }
 
 /// Tracks the batches that were acknowledged to producers, to check that their leaders still have them.
@@ -185,6 +227,7 @@ pub struct AckAudit {
 pub struct AckAuditPass {
     /// The partitions whose leaders have not answered the last request. They get no further one.
     silent: BTreeSet<PartitionId>,
+    /// The partitions whose leaders have answered at least once.
     responded: BTreeSet<PartitionId>,
 }
 
@@ -240,13 +283,13 @@ impl AckAudit {
 
     /// Whether a batch was acknowledged before.
     fn was_batch_acked(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum) -> bool {
-        self.partitions.get(&id).is_some_and(|audit| {
-            // A repeated batch is among the last.
-            let followed = audit.unchecked.iter().rev().chain(audit.present.iter().rev()).chain(&audit.missing);
-            followed.into_iter().any(|known| *known == fingerprint)
-        })
+        let Some(audit) = self.partitions.get(&id) else { return false };
+        // A repeated batch is among the last.
+        let mut tracked = audit.unchecked.iter().rev().chain(audit.present.iter().rev()).chain(&audit.missing);
+        tracked.any(|known| *known == fingerprint)
     }
 
+    /// Adds an acknowledged batch to those that wait for a check.
     fn track_batch(
         &mut self,
         id: PartitionId,
@@ -258,11 +301,13 @@ impl AckAudit {
         if self.partitions.len() > self.prune_above {
             self.forget_deleted_partitions(image);
         }
+
         let new = || PartitionAckAudit { metadata_offset: image.end_offset, ..PartitionAckAudit::default() };
         let audit = self.partitions.entry(id).or_insert_with(new);
         audit.has_leader_acks |= acks == Acks::Leader;
         audit.acked += fingerprint.record_count();
         audit.unchecked.push_back(fingerprint);
+
         self.added_since_prune += 1;
         if self.added_since_prune > self.tracked_max {
             self.evict_oldest();
@@ -273,16 +318,23 @@ impl AckAudit {
     fn evict_oldest(&mut self) {
         self.added_since_prune = 0;
         self.evict_oldest_losses();
+
         let tracked: usize = self.partitions.values().map(PartitionAckAudit::len).sum();
         let excess = tracked.saturating_sub(self.tracked_max);
-        for audit in self.partitions.values_mut().filter(|_| excess > 0) {
+        if excess == 0 {
+            return;
+        }
+
+        // Each partition gives up batches in proportion to its size.
+        for audit in self.partitions.values_mut() {
             let share = (audit.len() * excess).div_ceil(tracked);
-            let present = share.min(audit.present.len());
-            audit.present.drain(..present);
-            let waiting = (share - present).min(audit.unchecked.len());
+            let from_present = share.min(audit.present.len());
+            audit.present.drain(..from_present);
+
+            let from_unchecked = (share - from_present).min(audit.unchecked.len());
             // A known loss stays for its check, because its eviction here would lower the count.
             let lost: Vec<_> =
-                audit.unchecked.drain(..waiting).filter(|batch| audit.missing_before.contains(batch)).collect();
+                audit.unchecked.drain(..from_unchecked).filter(|batch| audit.missing_before.contains(batch)).collect();
             audit.unchecked.extend(lost);
         }
     }
@@ -295,9 +347,9 @@ impl AckAudit {
             let count = excess.min(audit.missing.len());
             excess -= count;
             for batch in audit.missing.drain(..count) {
-                let (records, first) = audit.evicted_loss.get_or_insert((0, batch));
-                *records += batch.record_count();
-                *first = batch.min(*first);
+                let loss = audit.evicted_loss.get_or_insert(EvictedLoss { records: 0, first_batch: batch });
+                loss.records += batch.record_count();
+                loss.first_batch = loss.first_batch.min(batch);
             }
         }
     }
@@ -309,6 +361,7 @@ impl AckAudit {
     }
 
     fn forget_deleted_partitions(&mut self, image: &MetadataImage) {
+        // Metadata that is older than the first acknowledgement may not have the partition yet.
         self.partitions.retain(|id, audit| image.partition(*id).is_some() || image.end_offset < audit.metadata_offset);
         self.prune_above = 2 * self.partitions.len();
     }
@@ -320,14 +373,18 @@ impl AckAudit {
         image: &MetadataImage,
     ) -> BTreeMap<BrokerId, AckAuditRequest> {
         self.prune(image);
+
         let mut requests: BTreeMap<BrokerId, AckAuditRequest> = BTreeMap::new();
-        let mut counts: BTreeMap<BrokerId, usize> = BTreeMap::new();
+        let mut batches_by_leader: BTreeMap<BrokerId, usize> = BTreeMap::new();
         for (id, audit) in &self.partitions {
             let Some(leader) = image.partition(*id).and_then(|state| state.leader) else { continue };
-            let count = counts.entry(leader).or_default();
-            let batches: Vec<_> = audit.unchecked.iter().copied().take(CHECK_BATCHES_MAX - *count).collect();
-            if (!batches.is_empty() || !pass.responded.contains(id)) && pass.silent.insert(*id) {
-                *count += batches.len();
+            let requested = batches_by_leader.entry(leader).or_default();
+            let batches: Vec<_> = audit.unchecked.iter().copied().take(CHECK_BATCHES_MAX - *requested).collect();
+
+            // A partition counts as silent from its request until the response.
+            let needs_request = !batches.is_empty() || !pass.responded.contains(id);
+            if needs_request && pass.silent.insert(*id) {
+                *requested += batches.len();
                 requests.entry(leader).or_default().0.push((*id, batches));
             }
         }
@@ -355,25 +412,7 @@ impl AckAudit {
             let ledger = topics
                 .entry(topic.name.clone())
                 .or_insert_with(|| TopicLedger { topic: topic.name.clone(), ..TopicLedger::default() });
-            let records = |fingerprints: &mut dyn Iterator<Item = &BatchOffsetsAndChecksum>| {
-                fingerprints.map(|fingerprint| fingerprint.record_count()).sum::<u64>()
-            };
-            ledger.acked += audit.acked;
-            ledger.lost += records(&mut audit.missing.iter()) + audit.evicted_loss.map_or(0, |(records, _)| records);
-            // A leader that does not answer may have lost them.
-            let unconfirmed = audit.present.iter().filter(|_| !pass.responded.contains(id));
-            ledger.unchecked += records(&mut audit.unchecked.iter().chain(unconfirmed));
-            let mut missing = audit.missing.clone();
-            missing.extend(audit.evicted_loss.map(|(_, first)| first));
-            missing.sort_unstable_by_key(|fingerprint| fingerprint.base_offset);
-            let runs = missing.chunk_by(|one, next| one.last_offset() + 1 >= next.base_offset);
-            let range = |run: &[BatchOffsetsAndChecksum]| LostOffsetRange {
-                partition: id.partition,
-                first_offset: run[0].base_offset,
-                last_offset: run.iter().map(|fingerprint| fingerprint.last_offset()).max().unwrap_or(0),
-            };
-            let capacity = LOST_RANGES_MAX.saturating_sub(ledger.losses.len());
-            ledger.losses.extend(runs.take(capacity).map(range));
+            audit.add_to_ledger(ledger, id.partition, pass.responded.contains(id));
         }
         topics.into_values().collect()
     }
@@ -382,6 +421,8 @@ impl AckAudit {
     pub fn losses(&self, pass: &AckAuditPass, image: &MetadataImage) -> Option<LedgerReport> {
         let topics = self.report(pass, image);
         let count = topics.iter().map(|topic| topic.lost).sum();
+
+        // The report has the total count, and the offsets of the first loss.
         let lost = topics.iter().find_map(|topic| {
             let LostOffsetRange { partition, first_offset, last_offset } = *topic.losses.first()?;
             let id = PartitionId::new(*image.topic_ids.get(&topic.topic)?, partition);
@@ -389,11 +430,14 @@ impl AckAudit {
             let partition = TopicPartition::new(&topic.topic, partition);
             Some(AckedRecordLoss { count, partition, first_offset, last_offset, acks })
         });
+
         let report = LedgerReport {
             counts: LedgerView { lost: count, ..LedgerView::default() },
             lost,
             ..LedgerReport::default()
         };
+
+        // "Nothing is lost" needs the answers of all leaders, and a loss does not.
         let is_complete = !topics.is_empty() && self.partitions.keys().all(|id| pass.responded.contains(id));
         (is_complete || count > 0).then_some(report)
     }
@@ -416,7 +460,9 @@ fn batch_at(
         });
         ControlFlow::Break(())
     };
-    store.scan_headers(broker.leader_log_cleanup_progress(id)?.log, base_offset, visit).ok()?;
+
+    let log = broker.leader_log_cleanup_progress(id)?.log;
+    store.scan_headers(log, base_offset, visit).ok()?;
     found.filter(|fingerprint| fingerprint.base_offset == base_offset)
 }
 
@@ -427,15 +473,15 @@ fn audit_partition_log(
     id: PartitionId,
     fingerprints: &[BatchOffsetsAndChecksum],
 ) -> Option<LeaderAckAuditReply> {
-    let led = broker.leader_log_cleanup_progress(id)?;
+    let progress = broker.leader_log_cleanup_progress(id)?;
     let log = broker.replica_manager().partition_log(id)?;
     let statuses = find_batches(
         fingerprints,
-        log.start_offset()..led.clean_end,
+        log.start_offset()..progress.clean_end,
         |offset| log.epoch_at(offset),
-        |from, visit| store.scan_headers(led.log, from, visit).is_ok(),
+        |from, visit| store.scan_headers(progress.log, from, visit).is_ok(),
     )?;
-    Some(LeaderAckAuditReply { epoch: led.leader_epoch, statuses })
+    Some(LeaderAckAuditReply { epoch: progress.leader_epoch, statuses })
 }
 
 /// Looks for batches among the headers that `scan` visits from an offset on. `compacted` begins at the log start offset. Compaction may have
@@ -446,27 +492,34 @@ fn find_batches(
     epoch_at: impl Fn(i64) -> Option<i32>,
     scan: impl FnOnce(i64, &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>) -> bool,
 ) -> Option<Vec<AckedBatchStatus>> {
+    // Batches below the log start offset are not searched. The others are, in the order of the log.
     let mut statuses = vec![AckedBatchStatus::Expired; fingerprints.len()];
     let mut sought: Vec<usize> =
-        (0..fingerprints.len()).filter(|at| fingerprints[*at].base_offset >= compacted.start).collect();
-    sought.sort_unstable_by_key(|at| fingerprints[*at].base_offset);
-    for at in &sought {
-        let batch = fingerprints[*at];
+        (0..fingerprints.len()).filter(|index| fingerprints[*index].base_offset >= compacted.start).collect();
+    sought.sort_unstable_by_key(|index| fingerprints[*index].base_offset);
+
+    // First the status that a batch has if no header decides it.
+    for index in &sought {
+        let batch = fingerprints[*index];
         // A replica that has fetched a compacted log can lack the start of an epoch, so an earlier epoch proves nothing.
         let is_kept = compacted.contains(&batch.base_offset) && epoch_at(batch.base_offset) <= Some(batch.leader_epoch);
-        statuses[*at] = if is_kept { AckedBatchStatus::Present } else { AckedBatchStatus::Missing };
+        statuses[*index] = if is_kept { AckedBatchStatus::Present } else { AckedBatchStatus::Missing };
     }
+
+    // Then one scan, in which each header is compared with the batches that begin up to its end.
     let Some(first) = sought.first() else { return Some(statuses) };
     let mut rest = sought.iter().copied().peekable();
     let could_read = scan(fingerprints[*first].base_offset, &mut |header| {
-        while let Some(at) = rest.next_if(|at| fingerprints[*at].base_offset <= header.last_offset()) {
-            let fingerprint = fingerprints[at];
-            if (fingerprint.base_offset, fingerprint.last_offset(), fingerprint.crc)
-                == (header.base_offset, header.last_offset(), header.crc)
-            {
-                statuses[at] = AckedBatchStatus::Present;
-            } else if fingerprint.base_offset >= header.base_offset && fingerprint.leader_epoch != header.leader_epoch {
-                statuses[at] = AckedBatchStatus::Missing;
+        while let Some(index) = rest.next_if(|index| fingerprints[*index].base_offset <= header.last_offset()) {
+            let batch = fingerprints[index];
+            let is_same = batch.base_offset == header.base_offset
+                && batch.last_offset() == header.last_offset()
+                && batch.crc == header.crc;
+            let is_overwritten = batch.base_offset >= header.base_offset && batch.leader_epoch != header.leader_epoch;
+            if is_same {
+                statuses[index] = AckedBatchStatus::Present;
+            } else if is_overwritten {
+                statuses[index] = AckedBatchStatus::Missing;
             }
         }
         if rest.peek().is_none() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

@@ -14,7 +14,7 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use kafkarium_command::{Reply, execute_line};
+use kafkarium_command::{CommandReplyJson, Reply, execute_line};
 use kafkarium_view::cluster_api::ClusterApi;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -29,8 +29,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
-
-use kafkarium_command::CommandReplyJson;
 
 /// The longest request, bytes: far beyond any command.
 const MAX_REQUEST_BYTES: u64 = 1 << 20;
@@ -59,18 +57,19 @@ fn handle_request(request: &ControlSocketRequest, api: &dyn ClusterApi) -> Reply
             .recent_events()
             .map_or_else(Reply::failed, |events| Reply::success_with_data("", Value::Array(events)));
     }
-    match request.recording {
-        true => match api.recording_file_bytes() {
+    if request.recording {
+        return match api.recording_file_bytes() {
             Ok(file) => Reply::success_with_data("", Value::String(BASE64_STANDARD.encode(file))),
             Err(reason) => Reply::failed(reason),
-        },
-        false => execute_line(&request.line, |command| api.execute(command)),
+        };
     }
+    execute_line(&request.line, |command| api.execute(command))
 }
 
 /// Listens until it is dropped.
 pub struct ControlSocketServer {
     path: PathBuf,
+    /// Identifies the socket's file.
     inode: u64,
     shared: Arc<ControlServerState>,
     accept_thread: Option<JoinHandle<()>>,
@@ -98,9 +97,11 @@ impl ControlSocketServer {
                 format!("the path of a socket can have {} bytes: name a shorter one with --socket", MAX_PATH_BYTES - 1);
             return Err(io::Error::new(io::ErrorKind::InvalidInput, reason));
         }
+
         remove_stale_socket(path)?;
         let listener = bind_private(path)?;
         let inode = std::fs::symlink_metadata(path)?.ino();
+
         let shared = Arc::new(ControlServerState {
             api,
             is_stopped: AtomicBool::new(false),
@@ -127,9 +128,12 @@ impl Drop for ControlSocketServer {
         if woken && let Some(accepting) = self.accept_thread.take() {
             let _ = accepting.join();
         }
+
         for stream in self.shared.lock_connections().values() {
             let _ = stream.shutdown(Shutdown::Both);
         }
+
+        // Another process may have put its own socket there meanwhile.
         if std::fs::symlink_metadata(&self.path).is_ok_and(|file| file.ino() == self.inode) {
             let _ = std::fs::remove_file(&self.path);
         }
@@ -144,17 +148,23 @@ fn bind_private(path: &Path) -> io::Result<UnixListener> {
     let mut names = (std::process::id()..).map(|number| path.with_file_name(format!(".k{number}")));
     let private_dir = names.find(|name| name.symlink_metadata().is_err()).expect("a folder has fewer files than that");
     DirBuilder::new().mode(0o700).create(&private_dir)?;
+
     let temporary = private_dir.join("s");
-    let listener = (|| {
-        let listener = UnixListener::bind(&temporary)?;
-        std::fs::set_permissions(&temporary, Permissions::from_mode(0o600))?;
-        std::fs::hard_link(&temporary, path)?;
-        Ok(listener)
-    })();
+    let listener = bind_and_link(&temporary, path);
+
     // The private folder is not needed any more, after success or failure. What is left of it does no harm.
     let _ = std::fs::remove_file(&temporary);
     let _ = std::fs::remove_dir(&private_dir);
     listener
+}
+
+/// Binds a socket at `temporary`, makes it private, and gives it the name `path`. Unlike a rename, a hard link fails if
+/// that name exists.
+fn bind_and_link(temporary: &Path, path: &Path) -> io::Result<UnixListener> {
+    let listener = UnixListener::bind(temporary)?;
+    std::fs::set_permissions(temporary, Permissions::from_mode(0o600))?;
+    std::fs::hard_link(temporary, path)?;
+    Ok(listener)
 }
 
 /// Removes the socket of a process that died.
@@ -176,17 +186,20 @@ fn remove_stale_socket(path: &Path) -> io::Result<()> {
     }
 }
 
+/// Serves each connection on a thread of its own, until the server is stopped.
 fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
     for (number, stream) in (0_u64..).zip(listener.incoming()) {
         if shared.is_stopped.load(Ordering::SeqCst) {
             return;
         }
+
         // An error here is that of one connection (it was aborted), or there are too many open files. Then the connection is still to be accepted, and retrying
         // without a pause would use a full core.
         let Ok((stream, clone)) = stream.and_then(|stream| Ok((stream.try_clone()?, stream))) else {
             thread::sleep(ACCEPT_BACKOFF);
             continue;
         };
+
         {
             let mut connections = shared.lock_connections();
             if connections.len() >= MAX_CONNECTIONS {
@@ -194,6 +207,7 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
             }
             connections.insert(number, clone);
         }
+
         let shared_by_connection = Arc::clone(shared);
         let serving = move || {
             // The peer sees the connection end, whatever the reason. No other program needs the error.
@@ -206,6 +220,7 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
     }
 }
 
+/// Answers the requests of a connection one after the other, until it ends.
 fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> {
     let mut responses = stream.try_clone()?;
     let mut requests = BufReader::new(stream);
@@ -216,6 +231,7 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
         if line.is_empty() {
             return Ok(());
         }
+
         let is_complete = line.last() == Some(&b'\n');
         let reply = match serde_json::from_slice::<ControlSocketRequest>(&line) {
             Ok(request) => handle_request(&request, api),

@@ -146,10 +146,10 @@ fn kafka_difference_json(partition: &str, reason: &str) -> (&'static str, Value)
     ("kafka_differs", json!({"partition": partition, "reason": reason}))
 }
 
-fn log_cleaned_json(partition: &str, end: i64, done: &CleanerStats) -> (&'static str, Value) {
+fn log_cleaned_json(partition: &str, end: i64, stats: &CleanerStats) -> (&'static str, Value) {
     let fields = json!({
-        "partition": partition, "end": end, "records_before": done.records_before, "records_after": done.records_after,
-        "bytes_before": done.bytes_before, "bytes_after": done.bytes_after,
+        "partition": partition, "end": end, "records_before": stats.records_before, "records_after": stats.records_after,
+        "bytes_before": stats.bytes_before, "bytes_after": stats.bytes_after,
     });
     ("log_cleaned", fields)
 }
@@ -182,18 +182,16 @@ fn group_event_json(event: &GroupCoordinatorEvent, name: impl Fn(&PartitionId) -
         GroupCoordinatorEvent::CoordinatorUnloaded { partition } => {
             ("group_coordinator_unloaded", json!({"partition": name(partition)}))
         }
-        GroupCoordinatorEvent::Rebalancing { group: group_event_json, generation, cause } => {
-            ("group_rebalancing", json!({"group": group_event_json, "generation": generation, "cause": cause}))
+        GroupCoordinatorEvent::Rebalancing { group, generation, cause } => {
+            ("group_rebalancing", json!({"group": group, "generation": generation, "cause": cause}))
         }
-        GroupCoordinatorEvent::Stable { group: group_event_json, generation, members } => {
-            ("group_stable", json!({"group": group_event_json, "generation": generation, "members": members}))
+        GroupCoordinatorEvent::Stable { group, generation, members } => {
+            ("group_stable", json!({"group": group, "generation": generation, "members": members}))
         }
-        GroupCoordinatorEvent::Empty { group: group_event_json, generation } => {
-            ("group_empty", json!({"group": group_event_json, "generation": generation}))
+        GroupCoordinatorEvent::Empty { group, generation } => {
+            ("group_empty", json!({"group": group, "generation": generation}))
         }
-        GroupCoordinatorEvent::Deleted { group: group_event_json } => {
-            ("group_deleted", json!({"group": group_event_json}))
-        }
+        GroupCoordinatorEvent::Deleted { group } => ("group_deleted", json!({"group": group})),
     }
 }
 

@@ -57,7 +57,8 @@ impl ConsoleBackend for PlaybackBackend {
             let recorded = self.recorder.range_until_now();
             ClusterView { recorded, clock: ViewTimeMode::Paused { stale_ms: None }, ..self.present.view(request) }
         });
-        // A view has those of its own time.
+
+        // An earlier view has the name and the capabilities of the recorded host, which do not apply to a playback.
         view.host = self.present.cluster_info();
         Arc::new(view)
     }

@@ -17,6 +17,7 @@ use kafkarium_command::{Command, Reply, parse_line};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::ClusterReportScope;
 use serde_json::json;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// The faults, and the command that ends each: ONE broker, ANOTHER, and all OTHERS.
@@ -33,9 +34,10 @@ const FAULT_KINDS: [(&str, &str); 11] = [
     ("drop next response of Produce", "undo drop next response of Produce"),
     ("disk slow ONE 100ms", "disk heal ONE"),
 ];
-/// The pause before each fault, and its duration, in milliseconds.
-const PAUSE_MS: (u64, u64) = (100, 1_500);
-const DURATION_MS: (u64, u64) = (200, 4_000);
+/// The pause before each fault, in milliseconds.
+const PAUSE_MS: RangeInclusive<u64> = 100..=1_500;
+/// How long a fault lasts, in milliseconds.
+const DURATION_MS: RangeInclusive<u64> = 200..=4_000;
 /// How many faults of a seed are tried until the host accepts one.
 const FIRST_FAULT_ATTEMPTS: usize = 100;
 /// A cluster that has not recovered after this long never does: that is reported.
@@ -53,29 +55,39 @@ struct ChaosFault {
     heal_command: String,
 }
 
+/// A fault that `chaos` has injected.
+struct InjectedChaosFault {
+    /// The time since the command began.
+    at: Duration,
+    line: String,
+}
+
 /// The faults of a seed for these brokers, without end.
 fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = ChaosFault> + use<> {
     let mut rng = Prng::new(seed);
-    let possible = FAULT_KINDS.into_iter().filter(|(begin, _)| brokers.len() > 1 || !begin.contains("OTHER"));
-    let possible: Vec<_> = possible.collect();
+    let possible: Vec<_> =
+        FAULT_KINDS.into_iter().filter(|(inject, _)| brokers.len() > 1 || !inject.contains("OTHER")).collect();
+    // A seed leaves out a third of the kinds, so that the others meet more often.
     let mut kinds = possible.clone();
     kinds.retain(|_| rng.chance(2, 3));
     let kinds = if kinds.is_empty() { possible } else { kinds };
+
     let brokers = brokers.to_vec();
     std::iter::from_fn(move || {
-        let (begin, end) = *rng.choose(&kinds)?;
+        let (inject, heal) = *rng.choose(&kinds)?;
         let one = *rng.choose(&brokers)?;
         let others: Vec<BrokerId> = brokers.iter().copied().filter(|other| *other != one).collect();
         let another = rng.choose(&others).map(ToString::to_string).unwrap_or_default();
         let others = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-        let named =
+
+        let fill_in =
             |line: &str| line.replace("ANOTHER", &another).replace("OTHERS", &others).replace("ONE", &one.to_string());
-        let mut ms = |(low, high)| Duration::from_millis(rng.next_between(low, high));
+        let mut draw = |ms: RangeInclusive<u64>| Duration::from_millis(rng.next_between(*ms.start(), *ms.end()));
         Some(ChaosFault {
-            pause: ms(PAUSE_MS),
-            inject_command: named(begin),
-            duration: ms(DURATION_MS),
-            heal_command: named(end),
+            pause: draw(PAUSE_MS),
+            inject_command: fill_in(inject),
+            duration: draw(DURATION_MS),
+            heal_command: fill_in(heal),
         })
     })
 }
@@ -87,51 +99,62 @@ pub(super) fn run_chaos(host: &mut impl ClusterCommandHost, seed: Option<u64>, t
     let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
     let brokers = host.node_ids();
     let heals = host.heal_count();
-    let mut done = Vec::new();
-    let mut planned = Duration::ZERO;
     wait_for_recovery(host, heals, seed, "the beginning")?;
-    let mut refusal = None;
+
+    let mut injected = Vec::new();
+    // The sum of the pauses and durations so far. It ends the loop even if time is paused.
+    let mut planned = Duration::ZERO;
+    let mut last_refusal = None;
     for (index, fault) in fault_schedule(seed, &brokers).enumerate() {
         let ChaosFault { mut pause, inject_command, mut duration, heal_command } = fault;
         let used = host.cluster_time().duration_since(started_at).max(planned);
         let left = total.saturating_sub(used);
-        // It also ends where time is paused.
         if pause + duration > left {
-            if !done.is_empty() || index >= FIRST_FAULT_ATTEMPTS {
+            if !injected.is_empty() || index >= FIRST_FAULT_ATTEMPTS {
                 break;
             }
+            // The first fault is shortened, so that there is at least one.
             pause = pause.min(left / 4);
             duration = duration.min(left - pause);
         }
+
         if !host.sleep_unless_healed(pause, heals) {
-            return Ok(build_report(seed, total, &done));
+            return Ok(build_report(seed, total, &injected));
         }
         planned += pause + duration;
+
         let at = host.cluster_time().duration_since(started_at);
         if let Err(reason) = execute_line(host, &inject_command) {
             // The host has no disks, or another command has ended that broker.
-            refusal = Some(reason);
-            planned -= if done.is_empty() { duration } else { Duration::ZERO };
+            last_refusal = Some(reason);
+            if injected.is_empty() {
+                planned -= duration;
+            }
             continue;
         }
-        let continues = host.sleep_unless_healed(duration, heals);
+
+        let is_interrupted = !host.sleep_unless_healed(duration, heals);
         let healed = heal_fault(host, &heal_command);
-        done.push((at, inject_command));
-        if !continues {
+        injected.push(InjectedChaosFault { at, line: inject_command });
+        if is_interrupted {
+            // `heal` has ended the fault, so it does not matter whether its own end has failed.
             break;
         }
-        let last = &done[done.len() - 1].1;
+
+        let last = &injected[injected.len() - 1].line;
         healed.map_err(|reason| {
             CommandError::Failed(format!("seed {seed}: after `{last}` `{heal_command}` failed: {reason}"))
         })?;
         wait_for_recovery(host, heals, seed, &format!("`{last}`"))?;
     }
-    match refusal.filter(|_| done.is_empty()) {
+
+    match last_refusal.filter(|_| injected.is_empty()) {
         Some(reason) => Err(CommandError::Failed(format!("seed {seed}: no fault could be injected: {reason}"))),
-        None => Ok(build_report(seed, total, &done)),
+        None => Ok(build_report(seed, total, &injected)),
     }
 }
 
+/// Executes the line that ends a fault. `undo FAULT` is a special case, because [`execute`] does not handle it.
 fn heal_fault(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), String> {
     let command = parse_line(line).map_err(|error| error.to_string())?;
     let Command::Undo { fault } = &command else { return execute_line(host, line) };
@@ -150,7 +173,8 @@ fn execute_line(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), St
     }
 }
 
-/// Waits until every partition has a leader and all replicas in sync, or a command heals the cluster.
+/// Waits until every partition has a leader and all replicas in sync, or a command heals the cluster. `heals` is the
+/// count of `heal` at the start of `chaos`. `seed` and `after`, the last fault, are for the error.
 fn wait_for_recovery(
     host: &mut impl ClusterCommandHost,
     heals: u64,
@@ -179,6 +203,7 @@ fn wait_for_recovery(
                 count(under_replicated),
             )));
         }
+
         polls_left -= 1;
         if !host.sleep_unless_healed(POLL_INTERVAL, heals) {
             return Ok(());
@@ -186,16 +211,18 @@ fn wait_for_recovery(
     }
 }
 
-fn build_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Reply {
+fn build_report(seed: u64, total: Duration, injected: &[InjectedChaosFault]) -> Reply {
     let again = format!("chaos --seed {seed} --for {}", format_duration_arg(total));
-    let count = done.len();
+    let count = injected.len();
     let faults = if count == 1 { "1 fault".to_owned() } else { format!("{count} faults") };
     let mut text = format!("{faults}, all removed. `{again}` repeats them.");
-    for (at, line) in done {
+
+    let mut faults = Vec::new();
+    for InjectedChaosFault { at, line } in injected {
         text.push_str(&format!("\n{:8.3} s  {line}", at.as_secs_f64()));
+        let at_ms = u64::try_from(at.as_millis()).unwrap_or(u64::MAX);
+        faults.push(json!({ "at_ms": at_ms, "line": line }));
     }
-    let ms = |at: &Duration| u64::try_from(at.as_millis()).unwrap_or(u64::MAX);
-    let faults: Vec<_> = done.iter().map(|(at, line)| json!({ "at_ms": ms(at), "line": line })).collect();
     Reply::success_with_data(text, json!({ "seed": seed, "faults": faults }))
 }
 

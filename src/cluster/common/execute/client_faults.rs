@@ -32,6 +32,7 @@ pub(super) fn evict(host: &mut impl ClusterCommandHost, group: &str, member: &st
     if members.is_empty() {
         return Err(CommandError::Failed(format!("{group} has no member {member}")));
     }
+
     let text = format!("Removed {} from {group}.", format_counted_noun(members.len(), "member"));
     let data = json!({ "members": members });
     host.force_rebalance(coordinator, group, members)?;
@@ -41,10 +42,12 @@ pub(super) fn evict(host: &mut impl ClusterCommandHost, group: &str, member: &st
 /// The coordinator and the members of a group that has some.
 fn find_members(host: &mut impl ClusterCommandHost, group: &str) -> Result<(BrokerId, Vec<Arc<str>>), CommandError> {
     let no_members = || CommandError::Failed(format!("{group} has no members"));
+    // Without the offsets topic there is no group, and no coordinator to wait for.
     let image = host.metadata_image();
     image.and_then(|image| kafkarium_engine::group::partition_of(&image, group)).ok_or_else(no_members)?;
-    let coordinator =
-        host.resolve_brokers(&BrokerSelector::CoordinatorOf(group.to_owned())).map_err(CommandError::TimedOut)?[0];
+
+    let selector = BrokerSelector::CoordinatorOf(group.to_owned());
+    let coordinator = host.resolve_brokers(&selector).map_err(CommandError::TimedOut)?[0];
     let members = host.group_member_ids(coordinator, group);
     let members =
         members.ok_or_else(|| CommandError::TimedOut(format!("the coordinator of {group} has not loaded it yet")))?;
@@ -53,15 +56,17 @@ fn find_members(host: &mut impl ClusterCommandHost, group: &str) -> Result<(Brok
 
 pub(super) fn list_requests(host: &mut impl ClusterCommandHost, pattern: &str) -> Reply {
     let counts = host.request_counts();
-    let (rows, requests): (Vec<_>, Vec<_>) = (counts.matching(pattern))
-        .map(|(client, api, count)| {
-            let row = vec![client.to_owned(), api.name().to_owned(), count.to_string()];
-            (row, json!({ "client": client, "api": api.name(), "count": count }))
-        })
-        .unzip();
-    let text = match rows.is_empty() {
-        true => "No such client has sent a request.".to_owned(),
-        false => format_table(&["CLIENT", "API", "REQUESTS"], &rows),
+    let mut rows = Vec::new();
+    let mut requests = Vec::new();
+    for (client, api, count) in counts.matching(pattern) {
+        rows.push(vec![client.to_owned(), api.name().to_owned(), count.to_string()]);
+        requests.push(json!({ "client": client, "api": api.name(), "count": count }));
+    }
+
+    let text = if rows.is_empty() {
+        "No such client has sent a request.".to_owned()
+    } else {
+        format_table(&["CLIENT", "API", "REQUESTS"], &rows)
     };
     Reply::success_with_data(text, json!({ "requests": requests }))
 }

@@ -40,15 +40,23 @@ pub fn start_demo(host: &mut impl ClusterCommandHost) -> Result<Option<String>, 
             "the demo workload {left_out}, and does not start: `kafkarium --ephemeral` starts it in a new cluster"
         ));
     }
+
     let group = if is_group_taken(host, &image, &topics) { FALLBACK_GROUP } else { GROUP };
     if !host.workload_clients().start_demo(DemoScope { topics, group }) {
         return Err("the demo workload runs already".to_owned());
     }
-    let other_group = (group != GROUP).then(|| format!("reads as {group}, because the group {GROUP} may be in use"));
-    let changes: Vec<String> = (!taken.is_empty()).then_some(left_out).into_iter().chain(other_group).collect();
+
+    let mut changes = Vec::new();
+    if !taken.is_empty() {
+        changes.push(left_out);
+    }
+    if group != GROUP {
+        changes.push(format!("reads as {group}, because the group {GROUP} may be in use"));
+    }
     Ok((!changes.is_empty()).then(|| format!("the demo workload {}", changes.join(", and "))))
 }
 
+/// Whether a topic exists, and neither its settings nor its oldest records show that the workload has created it.
 fn is_topic_taken(host: &mut impl ClusterCommandHost, image: &MetadataImage, name: &str) -> bool {
     let configs = image.configs.get(&ConfigResource::Topic(name.to_owned()));
     let has_config = |key: &str, value: &str| configs.and_then(|all| all.get(key)).is_some_and(|own| own == value);
@@ -64,10 +72,12 @@ fn is_group_taken(host: &mut impl ClusterCommandHost, image: &MetadataImage, own
     if image.topic_by_name(OFFSETS_TOPIC).is_none() || !image.topics.values().any(|topic| is_foreign(&topic.name)) {
         return false;
     }
+
     let offsets = host.new_transport().and_then(|mut transport| fetch_committed_offsets(GROUP, &mut *transport));
     let Ok(offsets) = offsets else { return true };
+
     let is_first_start = own_topics.iter().all(|topic| image.topic_by_name(topic).is_none());
     let has_members = |broker: &_| host.group_member_ids(*broker, GROUP).is_some_and(|members| !members.is_empty());
-    offsets.keys().any(|partition| is_foreign(&partition.topic))
-        || is_first_start && image.brokers.keys().any(has_members)
+    let has_foreign_offsets = offsets.keys().any(|partition| is_foreign(&partition.topic));
+    has_foreign_offsets || (is_first_start && image.brokers.keys().any(has_members))
 }

@@ -48,19 +48,21 @@ pub(super) fn execute_edits(
     {
         return Err(format_unknown_consumer(name).into());
     }
+
     // Unlike `undo` and `heal`, this also ends a limit that is no fault.
     if let Command::Consume(ConsumeCommand::Resume { name }) = command {
         host.workload_clients().control_consumer(name, ConsumerControlAction::RemoveRateLimit);
     }
+
     let now = host.cluster_time();
     for edit in edits {
         check_brokers_exist(host, edit.target().brokers())?;
-        if matches!(edit, FaultEdit::Set(Fault::DropMessages { .. } | Fault::FailRequests(_)))
-            && host.with_faults(|faults| faults.message_rule_count(now)) >= MESSAGE_RULES_MAX
-        {
+        let adds_rule = matches!(edit, FaultEdit::Set(Fault::DropMessages { .. } | Fault::FailRequests(_)));
+        if adds_rule && host.with_faults(|faults| faults.message_rule_count(now)) >= MESSAGE_RULES_MAX {
             return Err(CommandError::TooManyRules(MESSAGE_RULES_MAX));
         }
     }
+
     let change = apply_edits(host, edits)?;
     for event in fault_events(command, edits, &change) {
         host.report_fault_event(event);
@@ -88,41 +90,54 @@ pub(super) fn apply_change(
         let Some(group) = host.workload_clients().consumer_group(name) else { continue };
         host.with_faults(|faults| faults.set_consumer_group(name, &group));
     }
-    targets.iter().try_for_each(|target| host.apply_faults(target)).inspect_err(|_| {
-        let now = host.cluster_time();
-        host.with_faults(|faults| faults.revert(change, now));
-    })
+
+    for target in targets {
+        if let Err(error) = host.apply_faults(target) {
+            let now = host.cluster_time();
+            host.with_faults(|faults| faults.revert(change, now));
+            return Err(error);
+        }
+    }
+    Ok(())
 }
 
-/// One event for a command about links, and otherwise one for each edit.
+/// The events of a command: one for a command about links and for `undo`, and otherwise one for each edit.
 fn fault_events(command: &Command, edits: &[FaultEdit], change: &FaultChange) -> Vec<FaultEvent> {
-    let category = |edit: &FaultEdit| match edit {
+    if !matches!(command, Command::Link(_) | Command::Undo { .. }) {
+        return edits.iter().map(|edit| event_of_edit(edit, change)).collect();
+    }
+
+    let text = command.to_string();
+    let event = match (command, edits.first().and_then(category_of_new_fault)) {
+        (Command::Link(link), Some(category)) => {
+            let brokers = [&link.link_selector().from[..], &link.link_selector().to[..]].concat();
+            let ids = change.began.iter().map(|entry| entry.id).collect();
+            FaultEvent::Began { category, text, brokers, ids }
+        }
+        _ => FaultEvent::Ended { text, broker: None },
+    };
+    vec![event]
+}
+
+/// The event of one of the edits that have made `change`.
+fn event_of_edit(edit: &FaultEdit, change: &FaultChange) -> FaultEvent {
+    let broker = edit.target().brokers().first().copied();
+    let FaultEdit::Set(fault) = edit else {
+        return FaultEvent::Ended { text: edit.target().heal_command().to_string(), broker };
+    };
+
+    let text = fault.command().to_string();
+    let Some(category) = category_of_new_fault(edit) else { return FaultEvent::Ended { text, broker } };
+    let ids = change.began.iter().filter(|entry| entry.fault == *fault).map(|entry| entry.id).collect();
+    FaultEvent::Began { category, text, brokers: fault.brokers(), ids }
+}
+
+/// The category of the fault that an edit begins. A value such as a delay of zero begins none.
+fn category_of_new_fault(edit: &FaultEdit) -> Option<FaultCategory> {
+    match edit {
         FaultEdit::Set(fault) if !fault.is_zero() => fault.kind().category(),
         _ => None,
-    };
-    if let Command::Link(_) | Command::Undo { .. } = command {
-        let text = command.to_string();
-        return vec![match (command, edits.first().and_then(category)) {
-            (Command::Link(link), Some(category)) => {
-                let brokers = [&link.link_selector().from[..], &link.link_selector().to[..]].concat();
-                FaultEvent::Began { category, text, brokers, ids: change.began.iter().map(|entry| entry.id).collect() }
-            }
-            _ => FaultEvent::Ended { text, broker: None },
-        }];
     }
-    let event = |edit: &FaultEdit| {
-        let broker = edit.target().brokers().first().copied();
-        let FaultEdit::Set(fault) = edit else {
-            return FaultEvent::Ended { text: edit.target().heal_command().to_string(), broker };
-        };
-        let text = fault.command().to_string();
-        let ids = change.began.iter().filter(|entry| entry.fault == *fault).map(|entry| entry.id).collect();
-        match category(edit) {
-            Some(category) => FaultEvent::Began { category, text, brokers: fault.brokers(), ids },
-            None => FaultEvent::Ended { text, broker },
-        }
-    };
-    edits.iter().map(event).collect()
 }
 
 /// The reply to a command that has made these edits.
@@ -152,6 +167,7 @@ pub(super) fn execute_corrupt(
     let ids = host.resolve_brokers(selector)?;
     let damaged: Vec<String> =
         ids.iter().map(|id| host.corrupt_data(*id, partition, offset)).collect::<Result<_, _>>()?;
+
     let mut data = brokers_json(&ids);
     data["damaged"] = json!(damaged);
     let text = if damaged.iter().all(String::is_empty) { format_done_on(host, &ids) } else { damaged.join("\n") };
@@ -195,15 +211,17 @@ pub(super) fn remove_faults_of_ended_consumers(host: &mut impl ClusterCommandHos
 pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult {
     host.interrupt_chaos();
     host.with_undo_stack(|stack| stack.clear());
+
     let now = host.cluster_time();
     let targets: BTreeSet<FaultTarget> =
         host.with_faults(|faults| faults.active(now).map(|entry| entry.fault.target()).collect());
-    let mut logins = Vec::new();
+    let mut login_edits = Vec::new();
     for target in targets {
         match target {
+            // Suspended brokers and those that are down follow below.
             FaultTarget::Process(_) => {}
             // A change of credentials is a request, which needs running brokers.
-            FaultTarget::User(_) => logins.push(FaultEdit::Heal(target)),
+            FaultTarget::User(_) => login_edits.push(FaultEdit::Heal(target)),
             // The event of `heal` reports these.
             FaultTarget::Link(_) | FaultTarget::Messages | FaultTarget::Requests(_) => {
                 apply_edits(host, &[FaultEdit::Heal(target)])?;
@@ -213,15 +231,18 @@ pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult 
             }
         }
     }
+
     for id in host.node_ids() {
         host.set_suspended(id, false);
     }
     host.report_fault_event(FaultEvent::Ended { text: "everything healed".to_owned(), broker: None });
+
     if let Ok(down) = host.resolve_brokers(&BrokerSelector::Killed) {
         lifecycle::start_brokers(host, &down)?;
     }
-    for login in logins {
-        execute_edits(host, &Command::Heal, &[login])?;
+
+    for edit in login_edits {
+        execute_edits(host, &Command::Heal, &[edit])?;
     }
     Ok(Reply::success("Every fault has ended."))
 }

@@ -22,12 +22,14 @@ pub(super) fn execute_lifecycle(
     selector: &BrokerSelector,
 ) -> CommandResult {
     let ids = host.resolve_brokers(selector)?;
+    // All brokers are checked first, so that a refused command changes none.
     for id in &ids {
         check_process_state(host, command, *id)?;
     }
     if matches!(command, Command::Wipe { .. }) {
         check_quorum_survives(host, &ids)?;
     }
+
     let state = match command {
         Command::Start { .. } => return start_brokers(host, &ids),
         Command::Restart { .. } => return super::restart::execute_restart(host, &ids),
@@ -38,6 +40,7 @@ pub(super) fn execute_lifecycle(
         Command::Resume { .. } => "running again",
         _ => "down, with an empty disk",
     };
+
     for id in &ids {
         match command {
             Command::Kill { .. } => host.stop_broker(*id, BrokerStopMode::Kill),
@@ -47,8 +50,8 @@ pub(super) fn execute_lifecycle(
             Command::Suspend { .. } => host.set_suspended(*id, true),
             Command::Resume { .. } => host.set_suspended(*id, false),
             Command::Wipe { .. } => {
-                // The new disk has no fault.
                 host.replace_disk(*id)?;
+                // The new disk has no fault.
                 remove_faults(host, |fault| matches!(fault, Fault::Disk(broker, _) if broker == id))?;
             }
             _ => host.stop_broker(*id, BrokerStopMode::Stop),
@@ -81,6 +84,7 @@ fn describe_quorum(host: &mut impl ClusterCommandHost) -> String {
     if let Some(controller) = host.query_state(&ClusterReportScope::BROKERS, |cluster| cluster.controller().flatten()) {
         return format!("node {controller} is the controller, and `status --why` shows what is wrong between them");
     }
+
     let mut voters = host.resolve_brokers(&BrokerSelector::Controllers).unwrap_or_default();
     voters.retain(|id| host.process_state(*id) != Some(BrokerProcessRunState::Running));
     if voters.is_empty() {
@@ -110,13 +114,16 @@ fn check_process_state(
 /// Whether the quorum survives new disks of these brokers: a majority of the voters has to keep theirs.
 fn check_quorum_survives(host: &mut impl ClusterCommandHost, wiped: &[BrokerId]) -> Result<(), String> {
     let image = host.metadata_image().ok_or("no broker that knows the voters is running")?;
+    // A voter whose disk was replaced has another directory id than the quorum knows.
     let mut has_its_log = |id: &BrokerId| {
         let directory = host.directory_id(*id).map(|(directory, _)| directory);
         directory.is_some() && image.voters.get(id) == directory.as_ref()
     };
+
     let all = image.voters.len();
-    let needed = image.voters.len() / 2 + 1;
+    let needed = all / 2 + 1;
     let left = image.voters.keys().filter(|id| has_its_log(id) && !wiped.contains(id)).count();
+    // A wipe that destroys no voter's log makes nothing worse.
     if left >= needed || !wiped.iter().any(has_its_log) {
         return Ok(());
     }
@@ -166,6 +173,7 @@ fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
             "leaders": broker.leaders, "replicas": broker.replicas, "rack": broker.rack,
         })
     };
+
     let text = brokers.iter().map(line).collect::<Vec<_>>().join("\n");
     Reply::success_with_data(text, json!(brokers.iter().map(data).collect::<Vec<_>>()))
 }
@@ -174,6 +182,7 @@ fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
 fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), CommandError> {
     host.check_removal_allowed()?;
     let image = host.metadata_image().ok_or_else(|| "no broker that knows its replicas is running".to_owned())?;
+
     // A broker whose disk was replaced may not vote now, and will again.
     if image.voters.contains_key(&id) || host.directory_id(id).is_some_and(|(_, is_first_voter)| is_first_voter) {
         return Err(CommandError::Failed(format!(
@@ -181,17 +190,20 @@ fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(),
             format_nodes(host, &[id])
         )));
     }
+
     for topic in image.topics.values() {
         if let Some((number, _)) = topic.partitions.iter().find(|(_, state)| state.replicas.contains(&id)) {
             return Err(CommandError::HasReplica { broker: id, partition: format!("{}-{number}", topic.name) });
         }
     }
+
     host.stop_broker(id, BrokerStopMode::Stop);
     let request = UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
     let result = host
         .new_transport()?
         .send(DestinationBroker::Any, Request::UnregisterBroker(request))
         .map_err(|error| CommandError::Failed(error.into()))?;
+
     match result {
         Response::UnregisterBroker(response) if response.error_code == 0 => {
             // The next broker that is added gets the same id.

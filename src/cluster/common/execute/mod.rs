@@ -212,7 +212,7 @@ pub trait ClusterCommandHost {
     fn heal_count(&mut self) -> u64;
     /// The cluster's time.
     fn cluster_time(&self) -> Instant;
-    /// Lets time pass. Returns false, and earlier, if the cluster was healed more than `heal_count` times.
+    /// Lets time pass. Returns false, and earlier, if [`ClusterCommandHost::heal_count`] rises above `heals`.
     fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool;
 
     /// Whether commands that need time have to fail. A simulated cluster advances its time for them.
@@ -250,10 +250,12 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
     if let Some(reply) = host.execute_host_command(command) {
         return Ok(reply);
     }
+
     if let Some(edits) = fault_edits(command) {
         faults::execute_edits(host, command, &edits)?;
         return Ok(faults::edit_reply(host, command, &edits));
     }
+
     match command {
         Command::Stop { who }
         | Command::Kill { who }
@@ -292,9 +294,9 @@ fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> Command
         Command::Status { why: false } => Ok(status::execute_status(host)),
         Command::Status { why: true } => status::execute_status_with_diagnosis(host),
         Command::Pipelines { name, tapping } => {
-            let observed = host.pipeline_graph();
+            let graph = host.pipeline_graph();
             let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);
-            pipelines::execute_pipelines(&observed, name.as_deref(), tapping, read)
+            pipelines::execute_pipelines(&graph, name.as_deref(), tapping, read)
         }
         Command::Console(ConsoleCommand::Xray { partition, offset }) => {
             xray::execute_xray(host, partition.as_ref(), *offset)
@@ -314,22 +316,28 @@ fn execute_admin_command(host: &mut impl ClusterCommandHost, command: &Command) 
     if command.cancels_all_reassignments() {
         host.workload_clients().stop_reassigners();
     }
+
     let mut transport = host.new_transport()?;
-    if let Some((reply, rest)) = kafkarium_admin::reassignment::start_command(command, &mut *transport) {
+    if let Some((reply, reassigner)) = kafkarium_admin::reassignment::start_command(command, &mut *transport) {
+        // The moves continue in the background. The transport borrows the host.
         drop(transport);
-        rest.into_iter().for_each(|reassigner| host.workload_clients().start_reassigner(reassigner));
+        if let Some(reassigner) = reassigner {
+            host.workload_clients().start_reassigner(reassigner);
+        }
         return Ok(reply);
     }
+
     let reply = kafkarium_admin::run(command, &mut *transport);
     Ok(reply
         .unwrap_or_else(|| Reply::failed(format!("`{command}` works only in the console: type it at its `:` prompt"))))
 }
 
-/// How long `status --why` observes offsets to see a stalled high watermark, in milliseconds, and a growing lag.
+/// How long `status --why` observes offsets to see a stalled high watermark, in milliseconds.
 pub const STALL_TREND_MS: u64 = 3_000;
+/// How long it observes them to see a growing lag.
 pub const LAG_TREND: Duration = Duration::from_secs(18);
 
-/// Executes `produce`, and says if that has created the topic.
+/// Executes `produce`. The reply has a note if that has created the topic.
 fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceOrStopCommand) -> Reply {
     let is_missing = match command {
         ProduceOrStopCommand::Records(produce) => {
@@ -341,7 +349,8 @@ fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceOrStopCo
     if is_missing { commands::append_new_topic_note(reply, command) } else { reply }
 }
 
-/// The coordinator would refuse such a member, and a background consumer has no output to report that.
+/// Refuses a consumer that would join a share group. The coordinator would refuse it too, but a background consumer has no
+/// output to report that.
 fn reject_consumer_in_share_group(
     host: &mut impl ClusterCommandHost,
     command: &ConsumeCommand,
@@ -351,12 +360,12 @@ fn reject_consumer_in_share_group(
     let Some(group) = membership.group.as_ref().filter(|_| membership.protocol != GroupProtocolArg::Share) else {
         return Ok(());
     };
+
     let scope =
         ClusterReportScope { partitions: ReportItemSelection::None, groups: ReportItemSelection::One(group.clone()) };
-    match host.query_state(&scope, |cluster| cluster.group_metrics(group).is_some_and(|values| values.is_share_group)) {
-        true => Err(CommandError::ShareGroup(group.clone())),
-        false => Ok(()),
-    }
+    let is_share_group =
+        host.query_state(&scope, |cluster| cluster.group_metrics(group).is_some_and(|values| values.is_share_group));
+    if is_share_group { Err(CommandError::ShareGroup(group.clone())) } else { Ok(()) }
 }
 
 fn execute_wait(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate, within: Duration) -> Reply {
@@ -420,10 +429,16 @@ fn format_ids(ids: &[BrokerId]) -> String {
 fn format_nodes(host: &impl ClusterCommandHost, ids: &[BrokerId]) -> String {
     let (controllers, brokers): (Vec<BrokerId>, Vec<BrokerId>) =
         ids.iter().partition(|id| host.is_dedicated_controller(**id));
-    let roles = [("broker", brokers), ("controller", controllers)].into_iter().filter(|(_, ids)| !ids.is_empty());
-    let parts =
-        roles.map(|(noun, ids)| format!("{noun}{} {}", if ids.len() == 1 { "" } else { "s" }, format_ids(&ids)));
-    parts.collect::<Vec<_>>().join(" and ")
+
+    let mut parts = Vec::new();
+    for (noun, ids) in [("broker", brokers), ("controller", controllers)] {
+        match ids.len() {
+            0 => {}
+            1 => parts.push(format!("{noun} {}", format_ids(&ids))),
+            _ => parts.push(format!("{noun}s {}", format_ids(&ids))),
+        }
+    }
+    parts.join(" and ")
 }
 
 /// `Done on broker 1.`

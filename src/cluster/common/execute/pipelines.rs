@@ -20,16 +20,17 @@ pub fn execute_pipelines(
     read: record_sample::ReadRecordsFn,
 ) -> CommandResult {
     let Some(name) = name else { return Ok(overview_reply(pipelines)) };
-    let Some(one) = pipelines.application(name) else {
-        let names: Vec<&str> = pipelines.applications.iter().map(|one| &*one.name).collect();
-        let there =
+    let Some(application) = pipelines.application(name) else {
+        let names: Vec<&str> = pipelines.applications.iter().map(|application| &*application.name).collect();
+        let known =
             if names.is_empty() { "no application does".to_owned() } else { format!("these do: {}", names.join(", ")) };
-        return Err(CommandError::Failed(format!("no application {name} writes or reads anything: {there}")));
+        return Err(CommandError::Failed(format!("no application {name} writes or reads anything: {known}")));
     };
+
     if records_args.records {
-        record_sample::execute_sample(pipelines, one, records_args, read)
+        record_sample::execute_sample(pipelines, application, records_args, read)
     } else {
-        Ok(Reply::success_with_data(format_application(one), to_json(one)))
+        Ok(Reply::success_with_data(format_application(application), to_json(application)))
     }
 }
 
@@ -41,29 +42,39 @@ fn overview_reply(pipelines: &PipelineGraph) -> Reply {
     if pipelines.applications.is_empty() {
         return Reply::success_with_data("No client has written or read in the last minute.", to_json(pipelines));
     }
+
     let mut rows = Vec::new();
-    for one in &pipelines.applications {
-        let mut name = one.name.to_string();
-        let edges = one.reads.iter().map(|edge| ("reads", edge)).chain(one.writes.iter().map(|edge| ("writes", edge)));
-        for (access, edge) in edges.filter(|(_, edge)| !edge.own) {
+    for application in &pipelines.applications {
+        // Only the first row of an application has its name.
+        let mut name = application.name.to_string();
+        for (access, edge) in labeled_edges(application).filter(|(_, edge)| !edge.own) {
             rows.push(edge_row(std::mem::take(&mut name), access, edge));
         }
     }
-    let heading = ["APPLICATION", "", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE"];
-    let slow = pipelines.bottleneck.as_ref().map(ToString::to_string);
-    let throttled = pipelines.applications.iter().filter(|one| one.throttle_ms > 0);
-    let throttled = throttled
-        .map(|one| format!("{} has used up a quota: it waits up to {}.", one.name, format_duration(one.throttle_ms)));
-    let lines: Vec<String> = slow.into_iter().chain(throttled).chain([format_table(&heading, &rows)]).collect();
+
+    let mut lines = Vec::new();
+    lines.extend(pipelines.bottleneck.as_ref().map(ToString::to_string));
+    for application in pipelines.applications.iter().filter(|application| application.throttle_ms > 0) {
+        let wait = format_duration(application.throttle_ms);
+        lines.push(format!("{} has used up a quota: it waits up to {wait}.", application.name));
+    }
+    lines.push(format_table(&["APPLICATION", "", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE"], &rows));
     Reply::success_with_data(lines.join("\n"), to_json(pipelines))
 }
 
-fn edge_row(name: String, access: &str, edge: &PipelineEdge) -> Vec<String> {
+/// The topics that an application reads, and then those that it writes, each with that verb.
+fn labeled_edges(application: &PipelineApplication) -> impl Iterator<Item = (&'static str, &PipelineEdge)> {
+    let reads = application.reads.iter().map(|edge| ("reads", edge));
+    reads.chain(application.writes.iter().map(|edge| ("writes", edge)))
+}
+
+/// A row of a table of topics: `label`, the verb `access`, the topic and its figures.
+fn edge_row(label: String, access: &str, edge: &PipelineEdge) -> Vec<String> {
     let format_number = |number: Option<u64>| number.map_or_else(|| UNKNOWN.to_owned(), |number| number.to_string());
     let age = edge.age_ms.map_or_else(|| UNKNOWN.to_owned(), format_duration);
     let topic = edge.topic.to_string();
     vec![
-        name,
+        label,
         access.to_owned(),
         topic,
         format_number(edge.records_per_s),
@@ -73,33 +84,51 @@ fn edge_row(name: String, access: &str, edge: &PipelineEdge) -> Vec<String> {
     ]
 }
 
-fn format_application(one: &PipelineApplication) -> String {
-    let joined = |names: &[std::sync::Arc<str>]| names.join(", ");
-    let processes = one.processes.iter().map(|process| format!("{} ({})", process.name, process.pid));
-    let details = [
-        (!one.kind.label().is_empty()).then(|| format!("runs on {}", one.kind.label())),
-        (!one.groups.is_empty())
-            .then(|| format!("group {}, {}", joined(&one.groups), format_counted_noun(one.members, "member"))),
-        (!one.software.is_empty()).then(|| format!("uses {}", joined(&one.software))),
-        (!one.processes.is_empty()).then(|| format!("process {}", processes.collect::<Vec<_>>().join(", "))),
-        one.guessed.as_ref().map(|reason| format!("a guess: {reason}")),
-        (one.throttle_ms > 0)
-            .then(|| format!("throttled for up to {}: it has used up a quota", format_duration(one.throttle_ms))),
-        (!one.measured.is_empty()).then(|| {
-            let metrics = labeled_client_metrics(&one.measured);
-            metrics.iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>().join(", ")
-        }),
-    ];
-    let edges = one.reads.iter().map(|edge| ("reads", edge)).chain(one.writes.iter().map(|edge| ("writes", edge)));
-    let rows: Vec<Vec<String>> = edges
-        .map(|(access, edge)| {
-            let mut row = edge_row(if edge.own { "its own".to_owned() } else { String::new() }, access, edge);
-            row.rotate_left(1);
-            row
-        })
-        .collect();
-    let heading = ["", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE", ""];
-    let lines =
-        std::iter::once(one.name.to_string()).chain(details.into_iter().flatten().map(|line| format!("  {line}")));
-    lines.chain([format_table(&heading, &rows)]).collect::<Vec<_>>().join("\n")
+/// The name of an application, what is known about it, and a table of its topics.
+fn format_application(application: &PipelineApplication) -> String {
+    let mut lines = vec![application.name.to_string()];
+    lines.extend(application_details(application).iter().map(|detail| format!("  {detail}")));
+
+    let mut rows = Vec::new();
+    for (access, edge) in labeled_edges(application) {
+        let label = if edge.own { "its own".to_owned() } else { String::new() };
+        let mut row = edge_row(label, access, edge);
+        // In this table the label is the last column.
+        row.rotate_left(1);
+        rows.push(row);
+    }
+    lines.push(format_table(&["", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE", ""], &rows));
+    lines.join("\n")
+}
+
+/// A line for each fact that is known about an application.
+fn application_details(application: &PipelineApplication) -> Vec<String> {
+    let mut details = Vec::new();
+    if !application.kind.label().is_empty() {
+        details.push(format!("runs on {}", application.kind.label()));
+    }
+    if !application.groups.is_empty() {
+        let members = format_counted_noun(application.members, "member");
+        details.push(format!("group {}, {members}", application.groups.join(", ")));
+    }
+    if !application.software.is_empty() {
+        details.push(format!("uses {}", application.software.join(", ")));
+    }
+    if !application.processes.is_empty() {
+        let processes = application.processes.iter().map(|process| format!("{} ({})", process.name, process.pid));
+        details.push(format!("process {}", processes.collect::<Vec<_>>().join(", ")));
+    }
+    if let Some(reason) = &application.guessed {
+        details.push(format!("a guess: {reason}"));
+    }
+
+    if application.throttle_ms > 0 {
+        let wait = format_duration(application.throttle_ms);
+        details.push(format!("throttled for up to {wait}: it has used up a quota"));
+    }
+    if !application.measured.is_empty() {
+        let metrics = labeled_client_metrics(&application.measured);
+        details.push(metrics.iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>().join(", "));
+    }
+    details
 }

@@ -22,8 +22,9 @@ use std::cmp::Reverse;
 
 /// How many of the newest records of each partition are read.
 const NEWEST_RECORDS: u32 = 50;
-/// The most written records, and the most records of a topic that were read before them.
+/// The most output records that are paired.
 const WRITTEN_MAX: usize = 200;
+/// The most records that one read takes from a topic.
 const READ_MAX: usize = 20_000;
 /// The most topics that are read, and that are written.
 const TOPICS_MAX: usize = 6;
@@ -38,38 +39,37 @@ pub(crate) type ReadRecordsFn<'a> = &'a mut dyn FnMut(&TopicTailRequest, usize) 
 /// Shows the last records before and after an application.
 ///
 /// # Errors
-/// If there is no such application, or it does not use a topic that is named.
+/// If it does not use a topic that is named.
 pub(crate) fn execute_sample(
     pipelines: &PipelineGraph,
-    one: &PipelineApplication,
+    application: &PipelineApplication,
     options: &ShowPipelineRecordsArgs,
     read: ReadRecordsFn,
 ) -> CommandResult {
     let mut notes = Vec::new();
-    let reads = select_topics(one, PipelinePredicateDirection::Read, &options.reads, &mut notes)?;
-    let writes = select_topics(one, PipelinePredicateDirection::Write, &options.writes, &mut notes)?;
-    let mut sampler = PipelineRecordSampler { read, notes, lag_ms: record_age_ms(pipelines, one) };
-    let pairs = match (reads.is_empty(), writes.is_empty()) {
-        (_, true) => sampler.sample_inputs(&reads, options.max),
-        (true, false) => {
-            let written = sampler.sample_outputs(&writes).into_iter();
-            newest_pairs(
-                written.map(|after| PipelineRecordPair { before: None, after: Some(after) }).collect(),
-                options.max,
-            )
-        }
-        (false, false) => sampler.sample_input_output_pairs(&reads, &writes, options.max),
+    let reads = select_topics(application, PipelinePredicateDirection::Read, &options.reads, &mut notes)?;
+    let writes = select_topics(application, PipelinePredicateDirection::Write, &options.writes, &mut notes)?;
+
+    let mut sampler = PipelineRecordSampler { read, notes, lag_ms: record_age_ms(pipelines, application) };
+    let pairs = if writes.is_empty() {
+        sampler.sample_inputs(&reads, options.max)
+    } else if reads.is_empty() {
+        newest_unpaired_outputs(sampler.sample_outputs(&writes), options.max)
+    } else {
+        sampler.sample_input_output_pairs(&reads, &writes, options.max)
     };
-    sampler.notes.extend(writes.iter().filter_map(|topic| {
-        let others: Vec<String> = pipelines
-            .applications_accessing(PipelinePredicateDirection::Write, topic)
-            .into_iter()
-            .filter(|name| *name != *one.name)
-            .collect();
-        (!others.is_empty()).then(|| format!("{topic} is written by {} too.", others.join(", ")))
-    }));
+
+    // The sample of such a topic may have records of the other applications.
+    for topic in &writes {
+        let mut others = pipelines.applications_accessing(PipelinePredicateDirection::Write, topic);
+        others.retain(|name| *name != *application.name);
+        if !others.is_empty() {
+            sampler.notes.push(format!("{topic} is written by {} too.", others.join(", ")));
+        }
+    }
+
     let sample = PipelineRecordSample {
-        application: one.name.to_string(),
+        application: application.name.to_string(),
         reads,
         writes,
         passages: pairs,
@@ -81,35 +81,49 @@ pub(crate) fn execute_sample(
 
 /// The topics to read: those that are named, else the busiest ones that pass data on.
 fn select_topics(
-    one: &PipelineApplication,
+    application: &PipelineApplication,
     access: PipelinePredicateDirection,
     named: &[String],
     notes: &mut Vec<String>,
 ) -> Result<Vec<String>, CommandError> {
     let verb = if access == PipelinePredicateDirection::Read { "reads" } else { "writes" };
-    let mut edges: Vec<&PipelineEdge> = one.edges(access).iter().filter(|edge| !edge.own).collect();
-    let all = |edges: &[&PipelineEdge]| edges.iter().map(|edge| edge.topic.to_string()).collect::<Vec<_>>();
-    // Clients cannot see which programs write: the user may name the topics.
-    let is_known =
-        |topic: &&String| one.edges(access).is_empty() || one.edges(access).iter().any(|edge| *edge.topic == **topic);
+    let all_edges = application.edges(access);
+    let mut edges: Vec<&PipelineEdge> = all_edges.iter().filter(|edge| !edge.own).collect();
+    let topics_of = |edges: &[&PipelineEdge]| edges.iter().map(|edge| edge.topic.to_string()).collect::<Vec<_>>();
+
+    // Clients cannot see which programs write, so without any edge the user may name any topic.
+    let is_known = |topic: &String| all_edges.is_empty() || all_edges.iter().any(|edge| *edge.topic == **topic);
     if let Some(unknown) = named.iter().find(|topic| !is_known(topic)) {
-        return Err(CommandError::Failed(format!(
-            "{} {verb} no {unknown}: it {verb} {}",
-            one.name,
-            all(&edges).join(", ")
-        )));
+        let known = topics_of(&edges).join(", ");
+        return Err(CommandError::Failed(format!("{} {verb} no {unknown}: it {verb} {known}", application.name)));
     }
     if !named.is_empty() {
         return Ok(named.to_vec());
     }
+
     edges.sort_by_key(|edge| Reverse(edge.records_per_s));
-    if let Some(excess) = edges.get(TOPICS_MAX..).filter(|excess| !excess.is_empty()) {
-        notes.push(format!("It {verb} {} more topics: --{verb} names one.", excess.len()));
+    if edges.len() > TOPICS_MAX {
+        notes.push(format!("It {verb} {} more topics: --{verb} names one.", edges.len() - TOPICS_MAX));
     }
     edges.truncate(TOPICS_MAX);
-    Ok(all(&edges))
+    Ok(topics_of(&edges))
 }
 
+/// The newest `max` of the output records, each without an input.
+fn newest_unpaired_outputs(written: Vec<SampledPipelineRecord>, max: usize) -> Vec<PipelineRecordPair> {
+    let pairs = written.into_iter().map(|after| PipelineRecordPair { before: None, after: Some(after) });
+    newest_pairs(pairs.collect(), max)
+}
+
+/// The result of reading topics.
+#[derive(Default)]
+struct RecordsRead {
+    records: Vec<SampledPipelineRecord>,
+    /// Whether a topic has reached [`READ_MAX`], so that it may have more.
+    is_truncated: bool,
+}
+
+/// Reads the records of one sample, and collects the notes about it.
 struct PipelineRecordSampler<'a> {
     read: ReadRecordsFn<'a>,
     notes: Vec<String>,
@@ -118,25 +132,27 @@ struct PipelineRecordSampler<'a> {
 }
 
 /// How old records are when an application reads them. It follows from the group's lag, because clients fetch ahead.
-fn record_age_ms(pipelines: &PipelineGraph, one: &PipelineApplication) -> i64 {
-    let of_edge = |edge: &PipelineEdge| {
+fn record_age_ms(pipelines: &PipelineGraph, application: &PipelineApplication) -> i64 {
+    // The time in which the topic gets as many records as the lag has.
+    let lag_ms_of = |edge: &PipelineEdge| {
         let topic = pipelines.topics.iter().find(|topic| topic.name == edge.topic)?;
         (edge.waits? * 1_000).checked_div(topic.records_per_s)
     };
-    let lag_ms = one.reads.iter().filter(|edge| !edge.own).filter_map(of_edge).max().unwrap_or(0);
+    let lag_ms = application.reads.iter().filter(|edge| !edge.own).filter_map(lag_ms_of).max().unwrap_or(0);
     i64::try_from(lag_ms).unwrap_or(0)
 }
 
 impl PipelineRecordSampler<'_> {
-    /// The records of topics, and whether there are more.
-    fn read_records(&mut self, topics: &[String], from: TailStart, max: usize) -> (Vec<SampledPipelineRecord>, bool) {
-        let mut all = Vec::new();
-        let mut is_truncated = false;
+    /// Reads up to [`READ_MAX`] records of each topic. A topic that cannot be read gets a note.
+    fn read_records(&mut self, topics: &[String], from: TailStart) -> RecordsRead {
+        let mut all = RecordsRead::default();
         for topic in topics {
-            match (self.read)(&TopicTailRequest { topic: topic.clone(), from, ..TopicTailRequest::default() }, max) {
+            let request = TopicTailRequest { topic: topic.clone(), from, ..TopicTailRequest::default() };
+            match (self.read)(&request, READ_MAX) {
                 Ok(records) => {
-                    is_truncated |= records.len() >= max;
-                    all.extend(records.into_iter().map(|record| SampledPipelineRecord::from_record(topic, record)));
+                    all.is_truncated |= records.len() >= READ_MAX;
+                    all.records
+                        .extend(records.into_iter().map(|record| SampledPipelineRecord::from_record(topic, record)));
                 }
                 Err(reason) => {
                     let note = format!("{topic} cannot be read: {reason}.");
@@ -146,12 +162,12 @@ impl PipelineRecordSampler<'_> {
                 }
             }
         }
-        (all, is_truncated)
+        all
     }
 
     /// The last written records, the newest first.
     fn sample_outputs(&mut self, topics: &[String]) -> Vec<SampledPipelineRecord> {
-        let (mut written, _) = self.read_records(topics, TailStart::Last(NEWEST_RECORDS), READ_MAX);
+        let mut written = self.read_records(topics, TailStart::Last(NEWEST_RECORDS)).records;
         written.sort_by_key(|record| Reverse(record.timestamp));
         written.truncate(WRITTEN_MAX);
         written
@@ -162,20 +178,21 @@ impl PipelineRecordSampler<'_> {
         let mut all = Vec::new();
         for topic in topics {
             let topics = std::slice::from_ref(topic);
-            let (newest, _) = self.read_records(topics, TailStart::Last(NEWEST_RECORDS), READ_MAX);
+            let newest = self.read_records(topics, TailStart::Last(NEWEST_RECORDS)).records;
             let newest_ms = newest.iter().map(|record| record.timestamp).max();
             let Some(until_ms) = newest_ms.filter(|_| self.lag_ms > 0).map(|ms| ms - self.lag_ms) else {
                 all.extend(newest);
                 continue;
             };
-            let (mut read, _) = self.read_records(topics, TailStart::Time(until_ms - LOOKBACK_MS[0]), READ_MAX);
+
+            // The application has not read the newest records yet, only those that are older than its lag.
+            let mut read = self.read_records(topics, TailStart::Time(until_ms - LOOKBACK_MS[0])).records;
             read.retain(|record| record.timestamp <= until_ms);
             all.extend(if read.is_empty() { newest } else { read });
         }
-        newest_pairs(
-            all.into_iter().map(|before| PipelineRecordPair { before: Some(before), after: None }).collect(),
-            max,
-        )
+
+        let pairs = all.into_iter().map(|before| PipelineRecordPair { before: Some(before), after: None });
+        newest_pairs(pairs.collect(), max)
     }
 
     /// The last written records, each with its input.
@@ -186,18 +203,19 @@ impl PipelineRecordSampler<'_> {
         max: usize,
     ) -> Vec<PipelineRecordPair> {
         let written = self.sample_outputs(writes);
-        let with_key = written.iter().filter(|record| record.key.is_some()).count();
+        let keyed = || written.iter().filter(|record| record.key.is_some());
+        let with_key = keyed().count();
+
+        // Try several distances, the one that the lag suggests first. Stop when another one is no better, and more than half
+        // of the records have a pair.
         let mut best = InputOutputRecordPairing::default();
         let mut is_truncated = false;
-        if let Some(first_ms) =
-            written.iter().filter(|record| record.key.is_some()).map(|record| record.timestamp).min()
-        {
-            let first_back_ms = self.lag_ms + self.lag_ms / 4 + LOOKBACK_MS[0] / 2;
-            for back_ms in std::iter::once(first_back_ms).chain(LOOKBACK_MS) {
-                let (read, is_more) =
-                    self.read_records(reads, TailStart::Time(first_ms.saturating_sub(back_ms)), READ_MAX);
-                is_truncated |= is_more;
-                let found = pair_records(read, &written, self.lag_ms);
+        if let Some(oldest_ms) = keyed().map(|record| record.timestamp).min() {
+            let expected_lookback_ms = self.lag_ms + self.lag_ms / 4 + LOOKBACK_MS[0] / 2;
+            for lookback_ms in std::iter::once(expected_lookback_ms).chain(LOOKBACK_MS) {
+                let read = self.read_records(reads, TailStart::Time(oldest_ms.saturating_sub(lookback_ms)));
+                is_truncated |= read.is_truncated;
+                let found = pair_records(read.records, &written, self.lag_ms);
                 let is_better = (found.pairs.len(), found.similarity) > (best.pairs.len(), best.similarity);
                 if is_better {
                     best = found;
@@ -209,6 +227,8 @@ impl PipelineRecordSampler<'_> {
         if !best.pairs.is_empty() {
             return best.into_newest_pairs(max);
         }
+
+        // Without any pair, outputs and inputs are shown separately, with the reason.
         if !written.is_empty() {
             self.notes.push(match (with_key, is_truncated) {
                 (0, _) => "What it writes has no keys, so records cannot be matched.".to_owned(),
@@ -218,9 +238,7 @@ impl PipelineRecordSampler<'_> {
                 }
             });
         }
-        let written =
-            written.into_iter().map(|after| PipelineRecordPair { before: None, after: Some(after) }).collect();
-        let mut pairs = newest_pairs(written, max.div_ceil(2));
+        let mut pairs = newest_unpaired_outputs(written, max.div_ceil(2));
         let capacity = max - pairs.len();
         pairs.extend(self.sample_inputs(reads, capacity));
         pairs
@@ -239,29 +257,25 @@ fn truncate_value(value: Option<&str>) -> String {
     short
 }
 
+/// `orders-0@17 VALUE`, or a dash if there is no record.
+fn format_record_cell(record: Option<&SampledPipelineRecord>) -> String {
+    let Some(record) = record else { return "-".to_owned() };
+    format!("{}-{}@{} {}", record.topic, record.partition, record.offset, truncate_value(record.value.as_deref()))
+}
+
+/// The notes, and a table with a row for each pair.
 fn format_sample(sample: &PipelineRecordSample) -> String {
-    let cell = |record: &Option<SampledPipelineRecord>| {
-        record.as_ref().map_or_else(
-            || "-".to_owned(),
-            |record| {
-                format!(
-                    "{}-{}@{} {}",
-                    record.topic,
-                    record.partition,
-                    record.offset,
-                    truncate_value(record.value.as_deref())
-                )
-            },
-        )
-    };
     let row = |pair: &PipelineRecordPair| {
         let key = pair.before.as_ref().or(pair.after.as_ref()).and_then(|record| record.key.as_deref());
-        vec![key.map_or_else(|| "-".to_owned(), |key| truncate_value(Some(key))), cell(&pair.before), cell(&pair.after)]
+        let key = key.map_or_else(|| "-".to_owned(), |key| truncate_value(Some(key)));
+        vec![key, format_record_cell(pair.before.as_ref()), format_record_cell(pair.after.as_ref())]
     };
     let rows: Vec<Vec<String>> = sample.passages.iter().map(row).collect();
-    let table = match rows.is_empty() {
-        true => format!("No records have passed {}.", sample.application),
-        false => format_table(&["KEY", "READ", "WRITTEN"], &rows),
+
+    let table = if rows.is_empty() {
+        format!("No records have passed {}.", sample.application)
+    } else {
+        format_table(&["KEY", "READ", "WRITTEN"], &rows)
     };
     sample.notes.iter().cloned().chain([table]).collect::<Vec<_>>().join("\n")
 }

@@ -73,10 +73,12 @@ fn restart_together(
 
     let mut out_of_sync = Vec::new();
     for id in ids {
-        let left = before.partitions().filter(|(_, _, state)| members(state).contains(id));
-        let left: Vec<PartitionId> = left.map(|(partition, ..)| partition).collect();
-        let partitions = wait_for_isrs(host, &before, *id, &left);
-        out_of_sync.extend((!partitions.is_empty()).then_some(OutOfSyncBroker { broker: id.0, partitions }));
+        let expected = before.partitions().filter(|(_, _, state)| members(state).contains(id));
+        let expected: Vec<PartitionId> = expected.map(|(partition, ..)| partition).collect();
+        let partitions = wait_for_isrs(host, &before, *id, &expected);
+        if !partitions.is_empty() {
+            out_of_sync.push(OutOfSyncBroker { broker: id.0, partitions });
+        }
     }
     Ok(out_of_sync)
 }
@@ -96,6 +98,7 @@ fn wait_for_isrs(
         if missing.is_empty() || polls_left == 0 || host.cluster_time().duration_since(started_at) >= ISR_TIMEOUT {
             return missing;
         }
+
         polls_left -= 1;
         let heals = host.heal_count();
         host.sleep_unless_healed(POLL_INTERVAL, heals);

@@ -3,7 +3,7 @@
 use super::{ClusterCommandHost, CommandError, CommandResult};
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::Reply;
-use kafkarium_command::predicate::ClusterMetric;
+use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_command::racks;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::BrokerId;
@@ -41,23 +41,28 @@ impl ClusterStatus<'_> {
     /// The lines of the reply, from `headline` on, and its JSON object. A host appends what only it knows.
     pub fn describe(&self, headline: String, describe_state: impl Fn(&BrokerState) -> String) -> (Vec<String>, Value) {
         let (racks_line, racks) = racks::describe_racks(self.brokers.iter().map(|(id, _, rack)| (*id, *rack))).unzip();
-        let mut lines: Vec<String> = [headline].into_iter().chain(racks_line).collect();
-        let not_running = self.brokers.iter().filter(|(_, state, _)| **state != BrokerState::Running);
-        lines.extend(not_running.map(|(id, state, _)| format!("broker {id}: {}", describe_state(state))));
-        let controllers = self.dedicated_controllers.iter();
-        if !self.dedicated_controllers.is_empty() {
+        let mut lines = vec![headline];
+        lines.extend(racks_line);
+        for (id, state, _) in &self.brokers {
+            if **state != BrokerState::Running {
+                lines.push(format!("broker {id}: {}", describe_state(state)));
+            }
+        }
+
+        let controllers = &self.dedicated_controllers;
+        if !controllers.is_empty() {
             let states: Vec<String> =
-                controllers.clone().map(|(id, state)| format!("{id} {}", describe_state(state))).collect();
+                controllers.iter().map(|(id, state)| format!("{id} {}", describe_state(state))).collect();
             lines.push(format!("dedicated controllers: {}", states.join(", ")));
         }
-        let full_disk = |id| format!("broker {id}: the disk is full, so it accepts no records");
-        lines.extend(self.full_disks.iter().map(full_disk));
-        lines.extend(self.partitions.map(|StatusPartitionCounts { all, leaderless, under_replicated }| {
-            format!(
-                "{}, {leaderless} without a leader, {under_replicated} under-replicated",
-                format_counted_noun(all as usize, "partition")
-            )
-        }));
+        for id in &self.full_disks {
+            lines.push(format!("broker {id}: the disk is full, so it accepts no records"));
+        }
+        if let Some(StatusPartitionCounts { all, leaderless, under_replicated }) = self.partitions {
+            let all = format_counted_noun(all as usize, "partition");
+            lines.push(format!("{all}, {leaderless} without a leader, {under_replicated} under-replicated"));
+        }
+
         let states = self.brokers.iter().map(|(id, state, _)| (id.to_string(), json!(state.name())));
         let mut data = json!({
             "racks": racks,
@@ -65,8 +70,9 @@ impl ClusterStatus<'_> {
             "controller": self.controller.map(|id| id.0),
             "partitions": self.partitions,
         });
-        if !self.dedicated_controllers.is_empty() {
-            data["dedicated_controllers"] = controllers.map(|(id, state)| (id.to_string(), state.name())).collect();
+        if !controllers.is_empty() {
+            data["dedicated_controllers"] =
+                controllers.iter().map(|(id, state)| (id.to_string(), state.name())).collect();
         }
         if !self.full_disks.is_empty() {
             data["full_disks"] = json!(self.full_disks);
@@ -115,25 +121,68 @@ pub(super) fn observe(
     host.diagnose(needs_trends).ok_or(CommandError::NoObserver)
 }
 
+/// The values of `status` that come from the observed state of a cluster.
+struct StatusMetrics {
+    controller: Option<BrokerId>,
+    leaderless: u64,
+    under_replicated: u64,
+    faults: u64,
+    /// `None` if the cluster's own producers have no ledger, and no loss is known.
+    records: Option<RecordCounts>,
+}
+
+impl StatusMetrics {
+    fn read(cluster: &dyn ClusterPredicateValueSource) -> StatusMetrics {
+        let count = |metric| cluster.cluster_metric(metric).unwrap_or(0);
+
+        // Lost records of other programs' producers are reported even without a ledger.
+        let lost = count(ClusterMetric::Lost);
+        let acked = cluster.cluster_metric(ClusterMetric::Acked).or((lost > 0).then_some(0));
+        let records = acked.map(|acked| RecordCounts {
+            acked,
+            lost,
+            duplicated: count(ClusterMetric::Duplicated),
+            reordered: count(ClusterMetric::Reordered),
+        });
+
+        StatusMetrics {
+            controller: cluster.controller().flatten(),
+            leaderless: count(ClusterMetric::Leaderless),
+            under_replicated: count(ClusterMetric::UnderReplicated),
+            faults: count(ClusterMetric::Faults),
+            records,
+        }
+    }
+}
+
+/// What became of the records of the cluster's own producers. Only `lost` includes those of other producers.
+#[derive(Clone, Copy, Serialize)]
+struct RecordCounts {
+    acked: u64,
+    lost: u64,
+    duplicated: u64,
+    reordered: u64,
+}
+
+impl RecordCounts {
+    fn describe(self) -> String {
+        let RecordCounts { acked, lost, duplicated, reordered } = self;
+        if lost > acked {
+            return format!("{lost} acknowledged records lost, counting those of all producers");
+        }
+        format!("{acked} records acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order")
+    }
+}
+
 /// Brokers, partitions, faults, and the state of our own records.
 pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
     host.audit_records();
     let (controllers, brokers): (Vec<_>, Vec<_>) =
         host.list_nodes().into_iter().partition(|node| host.is_dedicated_controller(node.id));
     let partitions = host.metadata_image().map_or(0, |image| image.partitions().count());
-    let (controller, [leaderless, out_of_sync, faults], ledger) =
-        host.query_state(&ClusterReportScope::BROKERS, |cluster| {
-            let counts = |wanted: [ClusterMetric; 3]| wanted.map(|what| cluster.cluster_metric(what).unwrap_or(0));
-            let has_loss = cluster.cluster_metric(ClusterMetric::Lost).is_some_and(|lost| lost > 0);
-            let ledger = cluster.cluster_metric(ClusterMetric::Acked).or(has_loss.then_some(0)).map(|acked| {
-                (acked, counts([ClusterMetric::Lost, ClusterMetric::Duplicated, ClusterMetric::Reordered]))
-            });
-            (
-                cluster.controller().flatten(),
-                counts([ClusterMetric::Leaderless, ClusterMetric::UnderReplicated, ClusterMetric::Faults]),
-                ledger,
-            )
-        });
+    let StatusMetrics { controller, leaderless, under_replicated, faults, records } =
+        host.query_state(&ClusterReportScope::BROKERS, StatusMetrics::read);
+
     // If no broker answers, the partitions are not known.
     let is_known = brokers.iter().any(|broker| broker.state.is_responsive());
     let status = ClusterStatus {
@@ -141,12 +190,9 @@ pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
         dedicated_controllers: controllers.iter().map(|node| (node.id, &node.state)).collect(),
         controller,
         full_disks: host.brokers_with_full_disk(),
-        partitions: is_known.then_some(StatusPartitionCounts {
-            all: partitions as u64,
-            leaderless,
-            under_replicated: out_of_sync,
-        }),
+        partitions: is_known.then_some(StatusPartitionCounts { all: partitions as u64, leaderless, under_replicated }),
     };
+
     let up = status.running_broker_count();
     let all = brokers.len();
     let headline = match controller {
@@ -154,20 +200,14 @@ pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
         None => format!("{up} of {all} brokers are up, there is no controller"),
     };
     let (mut lines, mut data) = status.describe(headline, BrokerState::description);
+
     if host.is_paused() {
         lines.push("the brokers are paused, and answer no client: `run` resumes them".to_owned());
         data["paused"] = json!(true);
     }
     lines.push(format_fault_count(faults));
-    lines.extend(ledger.map(|(acked, [lost, duplicated, reordered])| {
-        if lost > acked {
-            return format!("{lost} acknowledged records lost, counting those of all producers");
-        }
-        format!("{acked} records acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order")
-    }));
+    lines.extend(records.map(RecordCounts::describe));
     data["faults"] = json!(faults);
-    data["records"] = json!(ledger.map(|(acked, [lost, duplicated, reordered])| {
-        json!({ "acked": acked, "lost": lost, "duplicated": duplicated, "reordered": reordered })
-    }));
+    data["records"] = json!(records);
     Reply::success_with_data(lines.join("\n"), data)
 }

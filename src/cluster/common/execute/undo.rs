@@ -3,7 +3,7 @@
 use super::faults::{apply_change, edit_reply, execute_edits};
 use super::{BrokerProcessRunState, ClusterCommandHost, CommandError, CommandResult, FaultEvent, execute};
 use kafkarium_command::{BrokerSelector, Command, Reply, parse_words, resolve_selector};
-use kafkarium_faults::{FaultChange, FaultEdit, UndoAction, UndoEntry, fault_edits};
+use kafkarium_faults::{FaultChange, FaultEdit, FaultEntry, UndoAction, UndoEntry, fault_edits};
 
 /// The result of a user's command.
 #[derive(Debug)]
@@ -36,6 +36,7 @@ pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -
     ExecutedCommand { reply: result.unwrap_or_else(Reply::from), opposite: None }
 }
 
+/// Reverts the newest command that still has something to revert.
 fn undo_last(host: &mut impl ClusterCommandHost) -> Result<ExecutedCommand, CommandError> {
     let entry = loop {
         let mut entry = host.with_undo_stack(|stack| stack.pop()).ok_or(CommandError::NothingToUndo)?;
@@ -43,11 +44,13 @@ fn undo_last(host: &mut impl ClusterCommandHost) -> Result<ExecutedCommand, Comm
             break entry;
         }
     };
+
     let (UndoEntry::Faults { command, .. } | UndoEntry::Opposite(command)) = &entry;
     if command.needs_running_clock() && host.is_paused() {
         host.with_undo_stack(|stack| stack.push(entry));
         return Err(CommandError::Paused);
     }
+
     let now = host.cluster_time();
     Ok(match host.with_faults(|faults| entry.action(faults, now)) {
         UndoAction::Execute(opposite) => {
@@ -78,16 +81,13 @@ fn revert(host: &mut impl ClusterCommandHost, command: &Command, change: &FaultC
     let reverted = host.with_faults(|faults| faults.revert(change, now));
     apply_change(host, &reverted, &reverted.targets())?;
     host.report_fault_event(FaultEvent::Ended { text: format!("undo {command}"), broker: None });
+
+    // The values that the command had replaced are active again.
     for entry in reverted.began {
-        if let Some(category) = entry.fault.kind().category() {
-            let text = entry.fault.command().to_string();
-            host.report_fault_event(FaultEvent::Began {
-                category,
-                text,
-                brokers: entry.fault.brokers(),
-                ids: vec![entry.id],
-            });
-        }
+        let Some(category) = entry.fault.kind().category() else { continue };
+        let text = entry.fault.command().to_string();
+        let brokers = entry.fault.brokers();
+        host.report_fault_event(FaultEvent::Began { category, text, brokers, ids: vec![entry.id] });
     }
     Ok(undone_reply(host, command))
 }
@@ -101,13 +101,17 @@ pub(super) fn undo_fault(host: &mut impl ClusterCommandHost, undo: &Command, wor
         FaultEdit::Remove(_) | FaultEdit::Heal(_) => None,
     };
     let edits: Vec<FaultEdit> = fault_edits(&command).into_iter().flatten().filter_map(removal).collect();
+
     let now = host.cluster_time();
-    if !host.with_faults(|faults| faults.active(now).any(|entry| edits.iter().any(|edit| edit.ends(&entry.fault)))) {
+    let is_removed = |entry: &FaultEntry| edits.iter().any(|edit| edit.ends(&entry.fault));
+    if !host.with_faults(|faults| faults.active(now).any(is_removed)) {
         return Err(CommandError::NotActive(command.redacted().to_string()));
     }
+
     if command.needs_running_clock() && host.is_paused() {
         return Err(CommandError::Paused);
     }
+
     execute_edits(host, undo, &edits)?;
     host.with_undo_stack(|stack| stack.forget_healed(&edits));
     Ok(undone_reply(host, &command))

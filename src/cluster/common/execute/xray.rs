@@ -138,6 +138,7 @@ fn replica_json(replica: &ReplicaLogView) -> Value {
         })
     };
 
+    // Without batches, the offsets of its last report may be those of a disk that was replaced.
     let log = Some(replica).filter(|replica| replica.batches.is_some());
     json!({
         "broker": replica.broker.0,
