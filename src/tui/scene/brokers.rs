@@ -19,6 +19,9 @@ use std::ops::Range;
 const WIDE_BROKER: u16 = 38;
 /// A cell stands for so many records that a row takes at least this long to fill, in seconds.
 const ROW_SECONDS_MIN: u64 = 1;
+/// The columns of the tags `ISR` and `epoch 12`, each with a blank.
+const ISR_TAG_COLUMNS: u16 = 4;
+const EPOCH_TAG_COLUMNS: u16 = 9;
 
 /// Adds racks, brokers and logs. Returns how many records a cell stands for.
 pub(super) fn add_brokers(scene: &mut Scene, input: &SceneInput<'_>) -> i64 {
@@ -30,6 +33,7 @@ pub(super) fn add_brokers(scene: &mut Scene, input: &SceneInput<'_>) -> i64 {
         add_frame(scene, input, card, *area);
     }
     add_quorum(scene, input);
+
     let Some((_, first)) = input.geometry.brokers.first() else { return 1 };
     let columns = LogColumns::new(input, *first);
     for (index, partition) in input.partitions() {
@@ -49,10 +53,12 @@ fn add_quorum(scene: &mut Scene, input: &SceneInput<'_>) {
     if area.is_empty() {
         return;
     }
+
     let controllers = &input.view.controllers;
     let active = controllers.iter().find(|card| card.quorum == QuorumRoleView::Controller);
     let broker = active.or(controllers.first()).map(|card| card.id);
     scene.shapes.push(SceneShape::Frame { area, role: ColorRole::Dim, is_dashed: active.is_none(), broker });
+
     let mut row = scene.add_text(row_inside(area, area.y, 0), " controllers ", ColorRole::Text, true);
     if area.height > 1 {
         super::sentence::add_timer(scene, input, row);
@@ -71,6 +77,7 @@ fn describe_broker(input: &SceneInput<'_>, card: &BrokerCard) -> (&'static str, 
         // The legend does not explain fencing.
         return (state.glyph, if card.state == BrokerState::Fenced { "excluded" } else { state.label }, state.role);
     }
+
     match partitions.find(|partition| partition.replicas.iter().any(|replica| replica.broker == card.id)) {
         None => ("", "not used", ColorRole::Faint),
         Some(_) if input.partitions().any(|(_, partition)| is_catching_up(input, partition, card)) => {
@@ -97,38 +104,52 @@ fn add_frame(scene: &mut Scene, input: &SceneInput<'_>, card: &BrokerCard, area:
     let is_dead = card.state.is_dead();
     let is_selected = input.options.selected_broker == Some(card.id);
     let has_box = input.geometry.has_boxes;
-    let is_wide = area.width >= WIDE_BROKER;
-    let (glyph, word, role) = describe_broker(input, card);
-    let border = if is_dead { ColorRole::Line } else { ColorRole::Dim };
-    let border = if is_selected { ColorRole::Focus } else { border };
+
+    let border = match (is_selected, is_dead) {
+        (true, _) => ColorRole::Focus,
+        (false, true) => ColorRole::Line,
+        (false, false) => ColorRole::Dim,
+    };
     scene.shapes.push(SceneShape::Frame { area, role: border, is_dashed: is_dead, broker: Some(card.id) });
+
     let name = if is_selected { format!("[broker {}]", card.id) } else { format!(" broker {} ", card.id) };
     let name_role = if is_dead { ColorRole::Faint } else { ColorRole::Text };
-    let title = scene.add_text(row_inside(area, area.y, 0), &name, name_role, !is_dead);
-    let words = [glyph, if has_box || is_wide { word } else { "" }];
+    let after_name = scene.add_text(row_inside(area, area.y, 0), &name, name_role, !is_dead);
+
+    // Without a box the log shares the row, and a narrow one has no room for the word.
+    let (glyph, word, role) = describe_broker(input, card);
+    let words = [glyph, if has_box || area.width >= WIDE_BROKER { word } else { "" }];
     let state: String = words.into_iter().filter(|word| !word.is_empty()).flat_map(|word| [word, " "]).collect();
-    let state = if width(&state) > title.width { state.trim_end() } else { &state };
-    let title = scene.add_text(title, state, role, role != ColorRole::Dim && role != ColorRole::Faint);
+    let state = if width(&state) > after_name.width { state.trim_end() } else { &state };
+    let is_bold = role != ColorRole::Dim && role != ColorRole::Faint;
+    let after_state = scene.add_text(after_name, state, role, is_bold);
+
     let is_controller = card.quorum == QuorumRoleView::Controller && card.state.is_responsive();
     if !has_box {
-        scene.add_text(title, if is_controller { glyphs::CONTROLLER } else { "" }, ColorRole::Lead, false);
+        scene.add_text(after_state, if is_controller { glyphs::CONTROLLER } else { "" }, ColorRole::Lead, false);
         return;
     }
-    let controller = is_controller.then(|| (format!(" {} controller ", glyphs::CONTROLLER), ColorRole::Lead));
-    let faults = card.faults.iter().map(|fault| {
+
+    // The bottom border has the notes that fit.
+    let mut notes = Vec::new();
+    if is_controller {
+        notes.push((format!(" {} controller ", glyphs::CONTROLLER), ColorRole::Lead));
+    }
+    for fault in &card.faults {
         let kind = mark::fault_indicator(fault.kind);
-        (format!(" {} {} ", kind.glyph, fault.text), kind.role)
-    });
-    let rack = card.rack.iter().filter(|_| input.geometry.racks.is_empty());
-    let mut notes = row_inside(area, area.bottom() - 1, 0);
-    for (text, role) in controller.into_iter().chain(faults).chain(rack.map(|rack| (format!(" rack {rack} "), border)))
-    {
-        if width(&text) <= notes.width {
-            notes = scene.add_text(notes, &text, role, false);
+        notes.push((format!(" {} {} ", kind.glyph, fault.text), kind.role));
+    }
+    if let Some(rack) = card.rack.as_ref().filter(|_| input.geometry.racks.is_empty()) {
+        notes.push((format!(" rack {rack} "), border));
+    }
+    let mut free = row_inside(area, area.bottom() - 1, 0);
+    for (text, role) in notes {
+        if width(&text) <= free.width {
+            free = scene.add_text(free, &text, role, false);
         }
     }
     if is_controller {
-        super::sentence::add_timer(scene, input, notes);
+        super::sentence::add_timer(scene, input, free);
     }
 }
 
@@ -144,26 +165,37 @@ struct LogColumns {
 
 impl LogColumns {
     fn new(input: &SceneInput<'_>, broker: Rect) -> LogColumns {
-        let title = if broker.width >= WIDE_BROKER { 21 } else { 12 };
-        let row = skip_columns(row_inside(broker, broker.y, 1), if input.geometry.has_boxes { 0 } else { title });
-        let longest = input.partitions().map(|(_, partition)| width(&partition.name.to_string())).max().unwrap_or(0);
-        let name = if input.geometry.partitions.len() > 1 { 2 + longest.min(row.width / 3) } else { 1 };
-        let tags = 4 * u16::from(input.has_layer(SceneLayer::Isr)) + 9 * u16::from(input.has_layer(SceneLayer::Epoch));
-        let rest = skip_columns(row, name + 2);
-        let records = Rect { width: rest.width.saturating_sub(tags).max(rest.width.min(4)), ..rest };
-        // The peak of the last minute keeps the scale during a failover.
-        let topics = input.view.pipelines.iter().flat_map(|graph| &graph.topics);
-        let history = topics.filter(|topic| topic.name == input.options.partition.topic).flat_map(|one| &one.history);
-        let peak = history.max().map(|rate| rate / input.topic.partition_count as u64);
-        let rate = input.partitions().filter_map(|(_, partition)| partition.records_per_s).chain(peak).max();
-        let per_cell = rate.unwrap_or(0) * ROW_SECONDS_MIN / u64::from((records.width / 2).max(10));
+        // Without a box, the broker's name and state are in the same row.
+        let title_width = if broker.width >= WIDE_BROKER { 21 } else { 12 };
+        let inside = row_inside(broker, broker.y, 1);
+        let row = if input.geometry.has_boxes { inside } else { skip_columns(inside, title_width) };
+
+        let longest_name = input.partitions().map(|(_, partition)| width(&partition.name.to_string())).max();
+        let has_names = input.geometry.partitions.len() > 1;
+        let name_width = if has_names { 2 + longest_name.unwrap_or(0).min(row.width / 3) } else { 1 };
+        let tags_width = ISR_TAG_COLUMNS * u16::from(input.has_layer(SceneLayer::Isr))
+            + EPOCH_TAG_COLUMNS * u16::from(input.has_layer(SceneLayer::Epoch));
+        let rest = skip_columns(row, name_width + 2);
+        let records = Rect { width: rest.width.saturating_sub(tags_width).max(rest.width.min(4)), ..rest };
+
+        // The scale is 1, or the next power of ten above what a cell needs.
+        let cells = u64::from((records.width / 2).max(10));
+        let needed_per_cell = peak_records_per_s(input) * ROW_SECONDS_MIN / cells;
         LogColumns {
-            name: Rect { width: name.min(row.width), ..row },
+            name: Rect { width: name_width.min(row.width), ..row },
             records,
             tags: skip_columns(rest, records.width + 1),
-            records_per_cell: per_cell.checked_ilog10().map_or(1, |digits| 10_i64.pow(digits + 1)),
+            records_per_cell: needed_per_cell.checked_ilog10().map_or(1, |digits| 10_i64.pow(digits + 1)),
         }
     }
+}
+
+/// The highest rate of a shown partition. It includes the topic's peak of the last minute, which keeps the scale during a failover.
+fn peak_records_per_s(input: &SceneInput<'_>) -> u64 {
+    let topics = input.view.pipelines.iter().flat_map(|graph| &graph.topics);
+    let history = topics.filter(|topic| topic.name == input.options.partition.topic).flat_map(|one| &one.history);
+    let past_peak = history.max().map(|rate| rate / input.topic.partition_count as u64);
+    input.partitions().filter_map(|(_, partition)| partition.records_per_s).chain(past_peak).max().unwrap_or(0)
 }
 
 /// The offsets of a partition's cells.
@@ -182,18 +214,23 @@ impl OffsetAxis {
         let ends = partition.replicas.iter().filter_map(|replica| replica.log_end);
         let end = ends.chain(truncated_offsets(partition).map(|offsets| offsets.end)).max().unwrap_or(0);
         let start = partition.replicas.iter().map(|replica| replica.log_start).min().unwrap_or(0);
+
         let pitch = 2 + if input.has_layer(SceneLayer::Offsets) { width(&end.to_string()) } else { 0 };
         let value_pitch = value_pitch(input, partition, end - start, columns);
         let pitch = value_pitch.unwrap_or(pitch);
         let count = ((columns.records.width + 1) / pitch).max(1);
         let records_per_cell = columns.records_per_cell;
+
         // A long diverged log does not push the leader's records out of view.
         let end = end.min(partition.log_end().unwrap_or(end) + i64::from(count / 2) * records_per_cell);
+
         // The row moves by a third at a time: if it moved by one cell, a full row would never change.
-        let first = start / records_per_cell;
         let step = i64::from(count / 3).max(1);
-        let excess = ((end + records_per_cell - 1) / records_per_cell - first - i64::from(count)).max(0);
-        let first = (first + (excess + step - 1) / step * step) * records_per_cell;
+        let first_cell = start / records_per_cell;
+        let end_cell = (end + records_per_cell - 1) / records_per_cell;
+        let excess_cells = (end_cell - first_cell - i64::from(count)).max(0);
+        let skipped_cells = (excess_cells + step - 1) / step * step;
+        let first = (first_cell + skipped_cells) * records_per_cell;
         OffsetAxis { first, records_per_cell, count, pitch, has_values: value_pitch.is_some() }
     }
 }
@@ -208,6 +245,7 @@ fn value_pitch(
 ) -> Option<u16> {
     let values = input.topic.values.iter().filter(|((number, ..), _)| *number == partition.name.partition);
     let pitch = 3 + values.map(|(_, value)| width(&to_single_line(value))).max()?;
+
     let fits = records <= SCENE_VALUES_MAX.min(i64::from((columns.records.width + 1) / pitch));
     let is_stream = columns.records_per_cell > 1 || partition.records_per_s.is_some_and(|rate| rate > 2);
     (fits && !is_stream && !input.has_layer(SceneLayer::Offsets)).then_some(pitch)
@@ -229,6 +267,7 @@ fn add_labels(
 ) {
     let is_up = input.is_responsive(replica.broker);
     let dim = if is_up { ColorRole::Dim } else { ColorRole::Faint };
+
     if partition.leader == Some(replica.broker) {
         let log = Some(SceneLogRange { broker: replica.broker, partition: partition.name.partition, offsets: 0..0 });
         let role = if is_up { ColorRole::Lead } else { ColorRole::Faint };
@@ -239,10 +278,12 @@ fn add_labels(
             log,
         });
     }
+
     let name = skip_columns(Rect { y, ..columns.name }, 2);
     let is_selected = is_up && partition.name == input.options.partition;
     let role = if is_selected { ColorRole::Text } else { dim };
     scene.add_text(name, &truncate_partition_name(&partition.name.to_string(), name.width), role, is_selected);
+
     let mut tags = Rect { y, ..columns.tags };
     if input.has_layer(SceneLayer::Isr) {
         if replica.in_isr {
@@ -250,7 +291,7 @@ fn add_labels(
         } else if partition.elr.contains(&replica.broker) {
             scene.add_text(tags, "ELR", ColorRole::Lag, false);
         }
-        tags = skip_columns(tags, 4);
+        tags = skip_columns(tags, ISR_TAG_COLUMNS);
     }
     if let Some(epoch) = replica.leader_epoch.filter(|_| input.has_layer(SceneLayer::Epoch)) {
         scene.add_text(tags, &format!("epoch {epoch}"), dim, false);
@@ -263,19 +304,22 @@ fn cell_content(
     replica: &ReplicaLogView,
     cell: &Range<i64>,
 ) -> Option<(SceneSymbol, Range<i64>)> {
-    let part = |log: Range<i64>| Some(log.start.max(cell.start)..log.end.min(cell.end)).filter(|part| !part.is_empty());
-    if let Some(offsets) = part(replica.log_start..replica.log_end?) {
+    let part_in_cell =
+        |log: Range<i64>| Some(log.start.max(cell.start)..log.end.min(cell.end)).filter(|part| !part.is_empty());
+    if let Some(offsets) = part_in_cell(replica.log_start..replica.log_end?) {
         let is_diverged = replica.diverges_at.is_some_and(|offset| offset < offsets.end);
         let is_committed = partition.high_watermark.is_some_and(|offset| offset >= offsets.end);
         let symbol = if is_committed { SceneSymbol::Committed } else { SceneSymbol::Uncommitted };
         return Some((if is_diverged { SceneSymbol::Diverged } else { symbol }, offsets));
     }
+
     let has_truncated = partition.truncation.as_ref().is_some_and(|truncation| truncation.broker == replica.broker);
-    if let Some(offsets) = truncated_offsets(partition).filter(|_| has_truncated).and_then(part) {
+    if let Some(offsets) = truncated_offsets(partition).filter(|_| has_truncated).and_then(part_in_cell) {
         return Some((SceneSymbol::Cross, offsets));
     }
+
     // An in-sync replica lacks new records for a moment all the time.
-    let missing = part(replica.log_end?..partition.log_end()?).filter(|_| !replica.in_isr)?;
+    let missing = part_in_cell(replica.log_end?..partition.log_end()?).filter(|_| !replica.in_isr)?;
     Some((SceneSymbol::Missing, missing))
 }
 
@@ -291,6 +335,7 @@ fn add_records(
         scene.add_text(row, "not known", ColorRole::Faint, false);
         return;
     };
+
     if axis.first > replica.log_start {
         scene.add_text(Rect::new(row.x - 1, row.y, 1, 1), "…", ColorRole::Faint, false);
     }
@@ -298,8 +343,11 @@ fn add_records(
         scene.add_text(row, &format!("{} missing", format_count(replica.behind)), ColorRole::Lag, false);
         return;
     }
+
     let is_dead = input.card(replica.broker).is_none_or(|card| card.state.is_dead());
     let has_watermark = input.has_layer(SceneLayer::HighWatermark) && partition.leader == Some(replica.broker);
+
+    // The high watermark can be behind the last cell, so the loop takes one more step.
     for index in 0..=axis.count {
         let first = axis.first + i64::from(index) * axis.records_per_cell;
         let cell = first..first + axis.records_per_cell;
@@ -307,14 +355,17 @@ fn add_records(
         if has_watermark && partition.high_watermark.is_some_and(|offset| cell.contains(&offset)) {
             scene.add_symbol(Position { x: at.x - 1, ..at }, SceneSymbol::HighWatermark, ColorRole::Text);
         }
+
         let content = cell_content(partition, replica, &cell).filter(|_| index < axis.count);
         let Some((symbol, offsets)) = content else { continue };
+        // A lesson that asks what will happen must not show the answer.
         let symbol = if symbol == SceneSymbol::Diverged && input.view.awaits_prediction() {
             SceneSymbol::Uncommitted
         } else {
             symbol
         };
         let role = if is_dead && symbol != SceneSymbol::Diverged { ColorRole::Faint } else { symbol.role() };
+
         if input.has_layer(SceneLayer::Offsets) && symbol != SceneSymbol::Missing {
             scene.add_text(skip_columns(row, index * axis.pitch + 1), &first.to_string(), role, false);
         }
@@ -324,6 +375,7 @@ fn add_records(
         {
             scene.add_text(skip_columns(row, index * axis.pitch + 2), &to_single_line(value), role, false);
         }
+
         let log = Some(SceneLogRange { broker: replica.broker, partition: partition.name.partition, offsets });
         scene.shapes.push(SceneShape::Symbol { at, symbol, role, log });
     }

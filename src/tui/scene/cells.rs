@@ -86,9 +86,11 @@ fn draw_link(
         // A link that turns in its first cell comes from the box at its left.
         let before = index.checked_sub(1).map_or(LEFT, |before| direction(&cells[before]));
         let own = cells.get(index + 1).map_or(LEFT | RIGHT, |next| before | direction(next));
+
         let (directions, has_turn) = joints.entry((at.x, at.y)).or_default();
         *directions |= own;
         *has_turn |= own != LEFT | RIGHT && own != UP | DOWN;
+
         let glyph = match (LINES[usize::from(*directions)], is_dashed) {
             ("┼", _) if !*has_turn => "│",
             ("─", true) => "╌",

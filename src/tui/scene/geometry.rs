@@ -13,8 +13,12 @@ const QUORUM_WIDTH: u16 = 60;
 pub(super) const ROOMY_WIDTH: u16 = 70;
 /// Below this width the scene runs from top to bottom, if it has the rows.
 const HORIZONTAL_WIDTH_MIN: u16 = 56;
-/// The columns for links at the left and at the right of a vertical scene.
-const VERTICAL_LANES: (u16, u16) = (3, 5);
+/// The columns for links at the left of a vertical scene.
+const VERTICAL_LEFT_LANE: u16 = 3;
+/// The same at its right, where the links of followers run too.
+const VERTICAL_RIGHT_LANE: u16 = 5;
+/// The columns at the right of the brokers in which the links of followers run.
+const FOLLOWER_LANE: u16 = 3;
 
 /// How much of the brokers is drawn.
 #[derive(Debug, Clone, Copy)]
@@ -32,19 +36,127 @@ impl SceneDensity {
     /// The least rows of the whole scene. The names of partitions need a second row of the legend. More than three
     /// partitions leave room for the sentence, the legend and the quorum.
     fn height(self, brokers: u16) -> u16 {
-        let words = 2 + u16::from(self.partitions > 1) + 4 * u16::from(self.partitions > 3);
-        brokers.saturating_mul(self.broker_height()).saturating_add(2 * self.rack_frames + words)
+        let text_rows = 2 + u16::from(self.partitions > 1) + 4 * u16::from(self.partitions > 3);
+        brokers.saturating_mul(self.broker_height()).saturating_add(2 * self.rack_frames + text_rows)
     }
 
     /// The most detailed one that fits.
     fn choose(cards: &[&BrokerCard], partitions: u16, area: Rect) -> SceneDensity {
         let racks = cards.chunk_by(|one, next| one.rack == next.rack).filter(|rack| rack[0].rack.is_some()).count();
-        let most = if area.width >= ROOMY_WIDTH { partitions } else { 1 };
-        let mut boxed = [racks as u16, 0].into_iter().flat_map(|rack_frames| {
-            (1..=most).rev().map(move |partitions| SceneDensity { partitions, has_boxes: true, rack_frames })
-        });
-        let rows = SceneDensity { partitions: 1, has_boxes: false, rack_frames: 0 };
-        boxed.find(|density| density.height(cards.len() as u16) <= area.height).unwrap_or(rows)
+        let partitions_max = if area.width >= ROOMY_WIDTH { partitions } else { 1 };
+
+        for rack_frames in [racks as u16, 0] {
+            for partitions in (1..=partitions_max).rev() {
+                let density = SceneDensity { partitions, has_boxes: true, rack_frames };
+                if density.height(cards.len() as u16) <= area.height {
+                    return density;
+                }
+            }
+        }
+        SceneDensity { partitions: 1, has_boxes: false, rack_frames: 0 }
+    }
+}
+
+/// A use of the rows that remain when every broker, the sentence and the legend have their least height.
+#[derive(Debug, Clone, Copy)]
+enum RowUse {
+    /// A row for the producers above the brokers, and one for the consumers below them.
+    VerticalLayout,
+    QuorumRow,
+    /// The second row of a sentence that is too narrow for one.
+    NarrowSentenceRow,
+    SecondLegendRow,
+    WideSentenceRow,
+    /// A further row of a legend that is narrow, or has the entries of layers.
+    LongLegendRow,
+    QuorumBorders,
+    /// The borders of the clients in a vertical scene.
+    ClientBorders,
+    BlankAboveLegend,
+    BlanksBetweenBrokers,
+    LastLegendRow,
+    BlankAboveBrokers,
+    /// A blank row above and below the logs in each broker's box.
+    BrokerPadding,
+}
+
+/// The order in which spare rows are used: content first, then borders, then blank rows. A use that does not fit is skipped, so a later
+/// one that needs fewer rows can still get them.
+const ROW_PRIORITY: [RowUse; 14] = [
+    RowUse::VerticalLayout,
+    RowUse::QuorumRow,
+    RowUse::NarrowSentenceRow,
+    RowUse::SecondLegendRow,
+    RowUse::WideSentenceRow,
+    RowUse::LongLegendRow,
+    RowUse::LongLegendRow,
+    RowUse::QuorumBorders,
+    RowUse::ClientBorders,
+    RowUse::BlankAboveLegend,
+    RowUse::BlanksBetweenBrokers,
+    RowUse::LastLegendRow,
+    RowUse::BlankAboveBrokers,
+    RowUse::BrokerPadding,
+];
+
+/// What decides which uses of rows apply to a scene.
+struct RowNeeds {
+    density: SceneDensity,
+    brokers: u16,
+    has_controllers: bool,
+    has_layers: bool,
+}
+
+/// The heights of a scene's parts, in rows.
+#[derive(Debug, Clone, Copy, Default)]
+struct SceneRows {
+    sentence: u16,
+    above_brokers: u16,
+    /// Of the producers and of the consumers, each; 0 unless the scene is vertical.
+    clients: u16,
+    /// Within each broker.
+    padding: u16,
+    between_brokers: u16,
+    quorum: u16,
+    above_legend: u16,
+    legend: u16,
+    unused: u16,
+}
+
+impl SceneRows {
+    /// Distributes the rows of an area in the order of [`ROW_PRIORITY`].
+    fn distribute(needs: &RowNeeds, area: Rect) -> SceneRows {
+        let RowNeeds { density, brokers, has_controllers, has_layers } = *needs;
+        let is_narrow = area.width < ROOMY_WIDTH;
+        let has_partition_names = density.partitions > 1;
+        let mut rows = SceneRows { sentence: 1, legend: 1 + u16::from(has_partition_names), ..SceneRows::default() };
+        let mut spare = area.height - density.height(brokers);
+
+        for row_use in ROW_PRIORITY {
+            // Whether the use applies, the rows that it costs in all, the part that grows, and by how much.
+            let (applies, cost, part, growth) = match row_use {
+                RowUse::VerticalLayout => {
+                    (area.width < HORIZONTAL_WIDTH_MIN && density.has_boxes, 2, &mut rows.clients, 1)
+                }
+                RowUse::QuorumRow => (has_controllers, 1, &mut rows.quorum, 1),
+                RowUse::NarrowSentenceRow => (is_narrow, 1, &mut rows.sentence, 1),
+                RowUse::SecondLegendRow => (!has_partition_names, 1, &mut rows.legend, 1),
+                RowUse::WideSentenceRow => (!is_narrow, 1, &mut rows.sentence, 1),
+                RowUse::LongLegendRow => (is_narrow || has_layers, 1, &mut rows.legend, 1),
+                RowUse::QuorumBorders => (rows.quorum > 0 && density.has_boxes, 2, &mut rows.quorum, 2),
+                RowUse::ClientBorders => (rows.clients > 0, 4, &mut rows.clients, 2),
+                RowUse::BlankAboveLegend => (true, 1, &mut rows.above_legend, 1),
+                RowUse::BlanksBetweenBrokers => (true, brokers.saturating_sub(1), &mut rows.between_brokers, 1),
+                RowUse::LastLegendRow => (true, 1, &mut rows.legend, 1),
+                RowUse::BlankAboveBrokers => (true, 1, &mut rows.above_brokers, 1),
+                RowUse::BrokerPadding => (density.has_boxes, 2 * brokers, &mut rows.padding, 2),
+            };
+            if applies && cost <= spare {
+                spare -= cost;
+                *part += growth;
+            }
+        }
+        SceneRows { unused: spare, ..rows }
     }
 }
 
@@ -76,73 +188,64 @@ impl<'a> SceneGeometry<'a> {
     pub(super) fn new(view: &'a ClusterView, topic: &'a SceneTopicView, options: &SceneOptions, area: Rect) -> Self {
         let width = area.width.min(WIDTH_MAX);
         let area = Rect { x: area.x + (area.width - width) / 2, width, ..area };
+        let has_controllers = !view.controllers.is_empty();
+
         let mut cards: Vec<&BrokerCard> = view.brokers.iter().collect();
         cards.sort_by_key(|&card| &card.rack);
-        let above_quorum = Rect { height: area.height - u16::from(!view.controllers.is_empty()), ..area };
+        let above_quorum = Rect { height: area.height - u16::from(has_controllers), ..area };
         let density = SceneDensity::choose(&cards, topic.partitions.len() as u16, above_quorum);
+
+        // The first partitions, or those that end with the selected one.
         let count = usize::from(density.partitions);
         let selected = topic.partitions.iter().position(|(one, _)| one.name == options.partition).unwrap_or(0);
         let partitions = &topic.partitions[(selected + 1).saturating_sub(count)..][..count];
+
+        // Not even a row for each broker fits. The sentence and the legend keep one row each.
         if density.height(cards.len() as u16) > area.height {
-            cards.retain(|card| partitions[0].0.replicas.iter().any(|replica| replica.broker == card.id));
+            let (partition, _) = &partitions[0];
+            cards.retain(|card| partition.replicas.iter().any(|replica| replica.broker == card.id));
             cards.truncate(usize::from(area.height - 2));
         }
-        let brokers = cards.len() as u16;
-        let mut spare = area.height - density.height(brokers);
-        let mut take = |rows: u16| {
-            let fits = rows <= spare;
-            spare -= if fits { rows } else { 0 };
-            u16::from(fits)
-        };
-        let is_vertical = width < HORIZONTAL_WIDTH_MIN && density.has_boxes && take(2) > 0;
-        let mut quorum_rows = if view.controllers.is_empty() { 0 } else { take(1) };
-        // A narrow sentence needs its second row first.
-        let early_sentence_row = if width < ROOMY_WIDTH { take(1) } else { 0 };
-        let mut legend = 1 + if density.partitions > 1 { 1 } else { take(1) };
-        let sentence = 1 + if width < ROOMY_WIDTH { early_sentence_row } else { take(1) };
-        legend += if width < ROOMY_WIDTH || !options.layers.is_empty() { take(1) + take(1) } else { 0 };
-        quorum_rows += if quorum_rows > 0 && density.has_boxes { 2 * take(2) } else { 0 };
-        let client_rows = if is_vertical { 1 + 2 * take(4) } else { 0 };
-        let above_legend = take(1);
-        let gap = take(brokers.saturating_sub(1));
-        legend += take(1);
-        let above_brokers = take(1);
-        let padding = if density.has_boxes { 2 * take(2 * brokers) } else { 0 };
-        let area = Rect { y: area.y + spare / 3, height: area.height - spare, ..area };
-        let top = area.y + sentence + above_brokers;
-        let body = Rect { y: top, height: area.bottom() - legend - above_legend - quorum_rows - top, ..area };
+
+        let has_layers = !options.layers.is_empty();
+        let needs = RowNeeds { density, brokers: cards.len() as u16, has_controllers, has_layers };
+        let rows = SceneRows::distribute(&needs, area);
+        let area = Rect { y: area.y + rows.unused / 3, height: area.height - rows.unused, ..area };
+        let top = area.y + rows.sentence + rows.above_brokers;
+        let bottom = area.bottom() - rows.legend - rows.above_legend - rows.quorum;
+        let body = Rect { y: top, height: bottom - top, ..area };
+
         let has_client_boxes = density.has_boxes && width >= ROOMY_WIDTH && body.height >= 4;
-        let client = if has_client_boxes { (width / 6).max(15) } else { (width / 8).clamp(8, 20) };
-        let lane = (width / 9).saturating_sub(3).max(3);
+        let client_width = if has_client_boxes { (width / 6).max(15) } else { (width / 8).clamp(8, 20) };
         let mut geometry = SceneGeometry {
             area,
-            sentence: Rect { height: sentence, ..area },
-            legend: Rect { y: area.bottom() - legend, height: legend, ..area },
-            producers: Rect { width: client, ..body },
-            consumers: Rect { x: body.right() - client, width: client, ..body },
+            sentence: Rect { height: rows.sentence, ..area },
+            legend: Rect { y: area.bottom() - rows.legend, height: rows.legend, ..area },
+            producers: Rect { width: client_width, ..body },
+            consumers: Rect { x: body.right() - client_width, width: client_width, ..body },
             partitions,
             brokers: Vec::new(),
             racks: Vec::new(),
-            quorum: Rect { y: body.bottom(), height: quorum_rows, ..area }
+            quorum: Rect { y: bottom, height: rows.quorum, ..area }
                 .centered_horizontally(Constraint::Max(QUORUM_WIDTH)),
             has_boxes: density.has_boxes,
             has_client_boxes,
-            is_vertical,
+            is_vertical: rows.clients > 0,
         };
-        let broker_height = density.broker_height() + padding;
-        if is_vertical {
-            let (left, right) = VERTICAL_LANES;
-            let row = Rect::new(body.x + left, top, width - left - right, client_rows);
-            geometry.producers = row;
-            geometry.consumers = Rect { y: body.bottom() - client_rows, ..row };
-            let first = Rect { y: row.bottom(), height: broker_height, ..row };
-            geometry.stack_brokers(&cards, first, gap, density.rack_frames > 0);
-            return geometry;
-        }
-        // The links of followers run at the right of the brokers.
-        let broker_width = width - 2 * (client + lane) - 3;
-        let first = Rect::new(body.x + client + lane, top, broker_width, broker_height);
-        geometry.stack_brokers(&cards, first, gap, density.rack_frames > 0);
+
+        let broker_height = density.broker_height() + rows.padding;
+        let first_broker = if geometry.is_vertical {
+            let box_width = width - VERTICAL_LEFT_LANE - VERTICAL_RIGHT_LANE;
+            let producers = Rect::new(body.x + VERTICAL_LEFT_LANE, top, box_width, rows.clients);
+            geometry.producers = producers;
+            geometry.consumers = Rect { y: bottom - rows.clients, ..producers };
+            Rect { y: producers.bottom(), height: broker_height, ..producers }
+        } else {
+            let client_lane = (width / 9).saturating_sub(3).max(3);
+            let broker_width = width - 2 * (client_width + client_lane) - FOLLOWER_LANE;
+            Rect::new(body.x + client_width + client_lane, top, broker_width, broker_height)
+        };
+        geometry.stack_brokers(&cards, first_broker, rows.between_brokers, density.rack_frames > 0);
         geometry
     }
 
@@ -153,10 +256,12 @@ impl<'a> SceneGeometry<'a> {
             let top: u16 = next.y;
             let name = first.rack.as_deref().filter(|_| has_rack_frames);
             next.y += u16::from(name.is_some());
+
             for &card in rack {
                 self.brokers.push((card, next));
                 next.y += next.height + gap;
             }
+
             if let Some(name) = name {
                 next.y += 1;
                 self.racks.push((name, Rect::new(next.x - 2, top, next.width + 4, next.y - gap - top)));

@@ -32,6 +32,16 @@ struct SceneLink<'a> {
     cells: Vec<Position>,
 }
 
+/// The words for the clients at one side of the scene.
+#[derive(Clone, Copy)]
+struct ClientWords {
+    noun: &'static str,
+    verb: &'static str,
+}
+
+const PRODUCER: ClientWords = ClientWords { noun: "producer", verb: "write" };
+const CONSUMER: ClientWords = ClientWords { noun: "consumer", verb: "read" };
+
 /// Whether a fault cuts a link, in any direction.
 pub(super) fn is_cut(view: &ClusterView, one: BrokerId, other: BrokerId) -> bool {
     let mut cut = view.faults.iter().filter(|fault| fault.kind == FaultKind::LinkCut).flat_map(|fault| &fault.links);
@@ -49,9 +59,12 @@ pub(super) fn route(
     if matches!(&message.to, CapturedMessageEndpoint::Client(client) if is_audit_reader(client)) {
         return None;
     }
+
+    // Newer requests name a topic by its id, older ones by its name.
     let mut listed = traffic.partitions.iter();
     let is_listed = listed
         .any(|(topic, id, number)| *number == name.partition && (*id == input.topic.id || **topic == *name.topic));
+
     let end = |end: &CapturedMessageEndpoint| match end {
         CapturedMessageEndpoint::Broker(id) => *id,
         CapturedMessageEndpoint::Client(_) => CLIENTS,
@@ -67,15 +80,16 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
         producers.extend(last_sender_of_records(input));
     }
     let consumers = client_names(input, |application| &application.reads);
-    let source = add_clients(scene, input, ("producer", "write"), &producers, None, input.geometry.producers);
-    let sink =
-        add_clients(scene, input, ("consumer", "read"), &consumers, consumer_lag(input), input.geometry.consumers);
+    let source = add_clients(scene, input, PRODUCER, &producers, None, input.geometry.producers);
+    let sink = add_clients(scene, input, CONSUMER, &consumers, consumer_lag(input), input.geometry.consumers);
+
     let links: Vec<SceneLink<'_>> =
         input.partitions().flat_map(|(index, partition)| links_of(input, index, partition, source, sink)).collect();
     let is_open = |link: &SceneLink<'_>| {
         let is_up = |end: BrokerId| end == CLIENTS || input.is_responsive(end);
         is_up(link.from) && is_up(link.to) && !is_cut(input.view, link.from, link.to)
     };
+
     // Open links cover the others where they share cells.
     for is_dashed in [true, false] {
         for link in links.iter().filter(|link| is_open(link) != is_dashed) {
@@ -88,6 +102,8 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
             });
         }
     }
+
+    // A link ends in an arrow, or has a cross before its end.
     for link in &links {
         let last = link.cells.len() - 1;
         if is_cut(input.view, link.from, link.to) {
@@ -98,6 +114,8 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
             scene.add_symbol(link.cells[last], arrow, ColorRole::Faint);
         }
     }
+
+    // Records come last, so that they cover other dots in the same cell.
     for kind in [RecordTrafficKind::Fetch, RecordTrafficKind::Acknowledgement, RecordTrafficKind::Records] {
         for link in links.iter().filter(|link| is_open(link)) {
             add_dots(scene, input, link, kind);
@@ -136,14 +154,16 @@ fn last_sender_of_records(input: &SceneInput<'_>) -> Option<String> {
 fn add_clients(
     scene: &mut Scene,
     input: &SceneInput<'_>,
-    (kind, verb): (&str, &str),
+    words: ClientWords,
     clients: &[String],
     lag: Option<String>,
     column: Rect,
 ) -> Rect {
     if input.geometry.is_vertical {
-        return add_client_row(scene, (kind, verb), clients, lag, column);
+        return add_client_row(scene, words, clients, lag, column);
     }
+
+    let ClientWords { noun, verb } = words;
     let has_box = input.geometry.has_client_boxes;
     let border = 1 + u16::from(has_box);
     let room = usize::from(column.height.saturating_sub(border).min(CLIENT_LINES_MAX));
@@ -159,9 +179,10 @@ fn add_clients(
     };
     lines.push(lag.map_or((last, ColorRole::Dim), |lag| (lag, ColorRole::Lag)));
     lines.truncate(room);
+
     let height = (lines.len() as u16).max(2).saturating_add(border).min(column.height);
     let area = Rect { y: column.y + (column.height - height).div_ceil(2), height, ..column };
-    let title = if clients.len() > 1 && area.width > 8 { format!("{kind}s") } else { kind.to_owned() };
+    let title = if clients.len() > 1 && area.width > 8 { format!("{noun}s") } else { noun.to_owned() };
     if has_box {
         scene.shapes.push(SceneShape::Frame { area, role: ColorRole::Dim, is_dashed: false, broker: None });
         scene.add_text(row_inside(area, area.y, 0), &format!(" {title} "), ColorRole::Text, true);
@@ -171,23 +192,20 @@ fn add_clients(
     for ((text, role), y) in lines.iter().zip(area.y + 1..) {
         scene.add_text(if has_box { row_inside(area, y, 1) } else { Rect { y, ..area } }, text, *role, false);
     }
+
     // A text keeps a column away from its link.
     let gap = u16::from(!has_box && input.geometry.area.width >= ROOMY_WIDTH);
     Rect::new(area.x.saturating_sub(gap), area.y + u16::from(height > 1), area.width + gap, 1)
 }
 
 /// Adds the producers or the consumers of a vertical scene. Returns the row at which links end.
-fn add_client_row(
-    scene: &mut Scene,
-    (kind, verb): (&str, &str),
-    clients: &[String],
-    lag: Option<String>,
-    area: Rect,
-) -> Rect {
+fn add_client_row(scene: &mut Scene, words: ClientWords, clients: &[String], lag: Option<String>, area: Rect) -> Rect {
+    let ClientWords { noun, verb } = words;
     scene.shapes.push(SceneShape::Frame { area, role: ColorRole::Dim, is_dashed: false, broker: None });
     let middle = Rect { y: area.y + area.height / 2, height: 1, ..area };
-    let rest = scene.add_text(row_inside(area, area.y, 0), &format!(" {kind} "), ColorRole::Text, true);
+    let rest = scene.add_text(row_inside(area, area.y, 0), &format!(" {noun} "), ColorRole::Text, true);
     let row = if area.height == 1 { rest } else { row_inside(area, middle.y, 1) };
+
     let last = match clients.len() {
         0 => "none".to_owned(),
         1 => format!("{verb}s"),
@@ -210,16 +228,13 @@ fn links_of<'a>(
 ) -> Vec<SceneLink<'a>> {
     let row = |broker: BrokerId| Some((broker, input.geometry.row(broker, index)?));
     let Some((leader, of_leader)) = partition.leader.and_then(row) else { return Vec::new() };
-    let link = |from, to, start: (u16, u16), turn_x: u16, end: (u16, u16)| {
-        let mut cells = vec![Position::from(start)];
-        for (x, y) in [(turn_x, start.1), (turn_x, end.1), end] {
-            while let Some(at) = cells.last().copied().filter(|at| *at != Position::new(x, y)) {
-                let step = |from: u16, to: u16| from + u16::from(to > from) - u16::from(to < from);
-                cells.push(Position::new(step(at.x, x), step(at.y, y)));
-            }
-        }
-        SceneLink { partition, from, to, cells }
+    let link = |from, to, start: (u16, u16), turn_x: u16, end: (u16, u16)| SceneLink {
+        partition,
+        from,
+        to,
+        cells: path_cells(start.into(), turn_x, end.into()),
     };
+
     let left = of_leader.x;
     let right = of_leader.right();
     let (source_x, sink_turn_x, sink_x) = match input.geometry.is_vertical {
@@ -228,16 +243,32 @@ fn links_of<'a>(
     };
     let (receiver, of_receiver) = stale_receiver(input, partition).and_then(row).unwrap_or((leader, of_leader));
     let mut links = vec![link(CLIENTS, receiver, (source_x, source.y), left - 3, (left - 1, of_receiver.y))];
+
     let replicas = partition.replicas.iter().map(|replica| replica.broker);
     let followers = replicas.filter(|broker| *broker != leader && partition.name == input.options.partition);
     for (follower, of_follower) in followers.filter(|broker| input.is_responsive(*broker)).filter_map(row) {
         links.push(link(leader, follower, (right, of_leader.y), right + 2, (right, of_follower.y)));
     }
+
     let near = partition.follower_readers.iter().filter_map(|reader| row(reader.broker));
     for (broker, of_broker) in near.chain([(leader, of_leader)]) {
         links.push(link(broker, CLIENTS, (right, of_broker.y), sink_turn_x, (sink_x, sink.y)));
     }
     links
+}
+
+/// The cells of a path that runs from `start` to the column `turn_x`, along it to the row of `end`, and on to `end`.
+fn path_cells(start: Position, turn_x: u16, end: Position) -> Vec<Position> {
+    let step = |from: u16, to: u16| from + u16::from(to > from) - u16::from(to < from);
+    let mut cells = vec![start];
+    let mut at = start;
+    for corner in [Position::new(turn_x, start.y), Position::new(turn_x, end.y), end] {
+        while at != corner {
+            at = Position::new(step(at.x, corner.x), step(at.y, corner.y));
+            cells.push(at);
+        }
+    }
+    cells
 }
 
 /// The replaced leader that got the producers' latest records, if it still runs in its old epoch.
@@ -271,21 +302,25 @@ fn add_dots(scene: &mut Scene, input: &SceneInput<'_>, link: &SceneLink<'_>, kin
         ViewTimeMode::Live { speed_permille } => DOT_MS * u64::from(speed_permille),
         ViewTimeMode::Paused { .. } | ViewTimeMode::Rewound { .. } => 0,
     };
+
     let is_still = input.options.reduced_motion;
     let wanted = Some(if is_along { (link.from, link.to, kind) } else { (link.to, link.from, kind) });
     let messages = wire.messages.iter().filter(|message| route(input, link.partition, message) == wanted);
     let progress = messages.filter_map(|message| progress_permille(message, wire.at_us, least_us));
+
     // The last cell has the arrow.
     let length = link.cells.len() - 1;
     let mut steps: Vec<usize> =
         progress.map(|done| if is_still { 500 } else { done as usize } * length / 1_000).collect();
     if steps.len() > DOTS_MAX {
+        // A flow: dots at equal distances, which the clock moves.
         let spacing = if is_along { 5 } else { length };
         let phase = (wire.at_us * 5).checked_div(least_us).filter(|_| !is_still).unwrap_or(1) % spacing as u64;
         steps = (phase as usize..length).step_by(spacing).collect();
     } else if !is_along {
         steps.truncate(1);
     }
+
     let symbol = SceneSymbol::Message(kind);
     for step in steps {
         scene.add_symbol(link.cells[if is_along { step } else { length - 1 - step }], symbol, symbol.role());

@@ -38,6 +38,9 @@ use std::ops::Range;
 
 /// How many samples of the last minute decide how many records a cell stands for.
 const RATE_SAMPLES: usize = 12;
+/// The least rows of a scene: the sentence, a broker and the legend.
+const HEIGHT_MIN: u16 = 3;
+const WIDTH_MIN: u16 = 40;
 
 /// What a scene shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -141,19 +144,22 @@ pub struct Scene {
 impl Scene {
     /// Lays out a view within an area. The view is the response to [`SceneOptions::add_to_request`].
     pub fn new(view: &ClusterView, options: &SceneOptions, area: Rect) -> Scene {
-        let Some(topic) = view.scene.as_ref().filter(|_| area.height >= 3 && area.width >= 40) else {
+        let Some(topic) = view.scene.as_ref().filter(|_| area.height >= HEIGHT_MIN && area.width >= WIDTH_MIN) else {
             let text = if view.scene.is_some() { "The scene needs more space." } else { "There is no topic to show." };
             let area = Rect { height: area.height.min(1), ..area };
             let mut scene = Scene { area, sentence: text.to_owned(), shapes: Vec::new() };
             scene.add_text(scene.area, text, ColorRole::Dim, false);
             return scene;
         };
+
         let geometry = SceneGeometry::new(view, topic, options, area);
         let mut scene = Scene { area: geometry.area, sentence: String::new(), shapes: Vec::new() };
         let input = SceneInput { view, findings: assess(view), topic, options, geometry };
+
         let records_per_cell = brokers::add_brokers(&mut scene, &input);
         links::add_clients_and_links(&mut scene, &input);
         sentence::add_sentence(&mut scene, &input);
+        // The legend comes last, because it explains the symbols that the other parts have added.
         legend::add_legend(&mut scene, &input, records_per_cell);
         scene
     }

@@ -18,6 +18,8 @@ use ratatui::layout::Rect;
 
 /// How long a leader is called new, in milliseconds.
 const NEW_LEADER_MS: u64 = 1_000;
+/// Up to this speed of the clock, in thousandths of real time, the sentence follows single records.
+const SLOW_MOTION_PERMILLE: u32 = 10;
 
 /// Describes one kind of state, if a partition is in it.
 type SceneDescriber = fn(&SceneInput<'_>, &PartitionDetailView) -> Option<String>;
@@ -53,6 +55,8 @@ pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
             None => (describe_health(input), ColorRole::Text),
         },
     };
+
+    // If the sentence does not fit, it is tried without the name of its partition.
     let area = input.geometry.sentence;
     let without_partition = text.split_once(": ").map_or("", |(_, rest)| rest);
     let forms = [&text, without_partition].map(|form| wrap(form, area.width));
@@ -62,6 +66,7 @@ pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
         rest = scene.add_text(Rect { y, ..area }, line, role, true);
     }
     scene.sentence = text;
+
     if !input.geometry.has_boxes {
         add_timer(scene, input, skip_columns(rest, 1));
     }
@@ -96,9 +101,11 @@ fn describe_lost_leader(input: &SceneInput<'_>, partition: &PartitionDetailView)
             _ => "There is no leader, so no program can write or read.".to_owned(),
         });
     };
+
     let view = input.view;
     let left_ms = input.card(leader)?.fenced_at_ms.and_then(|at_ms| at_ms.checked_sub(view.at_ms)).filter(|ms| *ms > 0);
     let absence = describe_absence(input, leader).or(left_ms.map(|_| "is silent"))?;
+
     let has_controller = !input.findings.iter().any(|one| matches!(one.problem, Problem::NoController { .. }));
     let next = match left_ms.map(|ms| ms.div_ceil(100)) {
         _ if !has_controller => "no controller can pick another yet".to_owned(),
@@ -110,13 +117,15 @@ fn describe_lost_leader(input: &SceneInput<'_>, partition: &PartitionDetailView)
 
 /// The step of a record's way, while the clock is slow enough to read it.
 fn describe_slow_motion(input: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {
-    let is_slow = !matches!(input.view.clock, ViewTimeMode::Live { speed_permille: 11.. });
+    let is_slow =
+        !matches!(input.view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > SLOW_MOTION_PERMILLE);
     let are_followers_well = matches!(partition.writes, PartitionWriteState::Accepted | PartitionWriteState::Unknown)
         && partition.isr.iter().all(|broker| input.is_responsive(*broker))
         && describe_cut_link(input, partition).is_none();
     if !is_slow || !are_followers_well {
         return None;
     }
+
     let in_flight = input.view.wire.iter().flat_map(|wire| &wire.messages).filter(|one| one.state.is_in_flight());
     let step = in_flight.filter_map(|message| match route(input, partition, message)? {
         (CLIENTS, _, RecordTrafficKind::Records) => Some("The producer sends a record to the leader."),
@@ -205,6 +214,7 @@ fn describe_health(input: &SceneInput<'_>) -> String {
         || replicas().any(|replica| replica.behind > 0);
     // The first few records are no rate yet.
     let written: i64 = partitions().filter_map(PartitionDetailView::log_end).sum();
+
     if rate > 1 && rate < written.unsigned_abs() {
         let followers = if has_followers { ", and the followers fetch them" } else { "" };
         format!("{leaders} {} records a second{followers}.", format_count(rate))

@@ -9,13 +9,14 @@ use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use kafkarium_view::RecordTrafficKind;
 use ratatui::layout::{Position, Rect};
 
-/// Width and height of a cell in the drawing.
-const CELL_SIZE: (i32, i32) = (9, 22);
+/// The size of a cell in the drawing.
+const CELL_WIDTH: i32 = 9;
+const CELL_HEIGHT: i32 = 22;
 const MARGIN: i32 = 12;
 
 /// The centre of a cell.
 fn centre(at: Position) -> (i32, i32) {
-    (i32::from(at.x) * CELL_SIZE.0 + CELL_SIZE.0 / 2, i32::from(at.y) * CELL_SIZE.1 + CELL_SIZE.1 / 2)
+    (i32::from(at.x) * CELL_WIDTH + CELL_WIDTH / 2, i32::from(at.y) * CELL_HEIGHT + CELL_HEIGHT / 2)
 }
 
 impl SceneSymbol {
@@ -48,25 +49,26 @@ impl Scene {
         let left = i32::from(cells.x) - i32::from(self.area.x);
         let top = i32::from(cells.y) - i32::from(self.area.y);
         [
-            share(left, MARGIN, self.area.width, CELL_SIZE.0),
-            share(top, MARGIN, self.area.height, CELL_SIZE.1),
-            share(i32::from(cells.width), 0, self.area.width, CELL_SIZE.0),
-            share(i32::from(cells.height), 0, self.area.height, CELL_SIZE.1),
+            share(left, MARGIN, self.area.width, CELL_WIDTH),
+            share(top, MARGIN, self.area.height, CELL_HEIGHT),
+            share(i32::from(cells.width), 0, self.area.width, CELL_WIDTH),
+            share(i32::from(cells.height), 0, self.area.height, CELL_HEIGHT),
         ]
     }
 
     /// The scene as an `svg` element, in the colours of a theme.
     pub fn to_svg(&self, theme: &Theme) -> String {
         let canvas = color_to_hex(theme.bg(ThemeBackgroundRole::Canvas).bg.unwrap_or_default(), true);
-        let x = i32::from(self.area.x) * CELL_SIZE.0 - MARGIN;
-        let y = i32::from(self.area.y) * CELL_SIZE.1 - MARGIN;
-        let wide = i32::from(self.area.width) * CELL_SIZE.0 + 2 * MARGIN;
-        let high = i32::from(self.area.height) * CELL_SIZE.1 + 2 * MARGIN;
+        let x = i32::from(self.area.x) * CELL_WIDTH - MARGIN;
+        let y = i32::from(self.area.y) * CELL_HEIGHT - MARGIN;
+        let box_width = i32::from(self.area.width) * CELL_WIDTH + 2 * MARGIN;
+        let box_height = i32::from(self.area.height) * CELL_HEIGHT + 2 * MARGIN;
+
         let shapes: Vec<String> = self.shapes.iter().map(|shape| shape_to_svg(shape, theme, &canvas)).collect();
         format!(
-            "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"{x} {y} {wide} {high}\" width=\"{wide}\" height=\"{high}\" \
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"{x} {y} {box_width} {box_height}\" width=\"{box_width}\" height=\"{box_height}\" \
              font-family=\"ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace\" font-size=\"15\" stroke-width=\"1.5\" \
-             stroke-linejoin=\"round\">\n<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{canvas}\"/>\n{}\n</svg>\n",
+             stroke-linejoin=\"round\">\n<rect x=\"{x}\" y=\"{y}\" width=\"{box_width}\" height=\"{box_height}\" fill=\"{canvas}\"/>\n{}\n</svg>\n",
             shapes.join("\n")
         )
     }
@@ -77,15 +79,17 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
     let stroke = |role: ColorRole, is_dashed: bool| {
         format!("stroke=\"{}\"{}", color(role), if is_dashed { " stroke-dasharray=\"5 4\"" } else { "" })
     };
-    let rect = |(x, y): (i32, i32), wide: i32, high: i32, paint: &str| {
-        format!("<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" rx=\"5\" {paint}/>")
+    let rect = |(x, y): (i32, i32), box_width: i32, box_height: i32, paint: &str| {
+        format!("<rect x=\"{x}\" y=\"{y}\" width=\"{box_width}\" height=\"{box_height}\" rx=\"5\" {paint}/>")
     };
+
     match shape {
         SceneShape::Frame { area, role, is_dashed, .. } => {
             let (x, y) = centre(area.as_position());
-            let (y, high) = if area.height == 1 { (y - 10, 20) } else { (y, i32::from(area.height - 1) * CELL_SIZE.1) };
+            let (y, box_height) =
+                if area.height == 1 { (y - 10, 20) } else { (y, i32::from(area.height - 1) * CELL_HEIGHT) };
             let paint = format!("fill=\"none\" {}", stroke(*role, *is_dashed));
-            rect((x, y), i32::from(area.width - 1) * CELL_SIZE.0, high, &paint)
+            rect((x, y), i32::from(area.width - 1) * CELL_WIDTH, box_height, &paint)
         }
         SceneShape::Link { cells, role, is_dashed, .. } => {
             // It begins at the border of the box beside its first cell.
@@ -100,15 +104,15 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
         SceneShape::Text { at, text, role, is_bold } => {
             let (x, y) = centre(*at);
             let shown = text.trim();
-            let left = x - CELL_SIZE.0 / 2;
+            let left = x - CELL_WIDTH / 2;
             // It covers the border that it stands on.
-            let ground = rect((left, y - 7), i32::from(width(text)) * CELL_SIZE.0, 14, &format!("fill=\"{canvas}\""));
+            let ground = rect((left, y - 7), i32::from(width(text)) * CELL_WIDTH, 14, &format!("fill=\"{canvas}\""));
             format!(
                 "{}<text x=\"{}\" y=\"{}\" textLength=\"{}\" fill=\"{}\"{}>{}</text>",
                 if shown.len() < text.len() { ground.as_str() } else { "" },
-                left + i32::from(text.starts_with(' ')) * CELL_SIZE.0,
+                left + i32::from(text.starts_with(' ')) * CELL_WIDTH,
                 y + 5,
-                i32::from(width(shown)) * CELL_SIZE.0,
+                i32::from(width(shown)) * CELL_WIDTH,
                 color(*role),
                 if *is_bold { " font-weight=\"700\"" } else { "" },
                 escape_xml(shown)
@@ -122,9 +126,9 @@ fn shape_to_svg(shape: &SceneShape, theme: &Theme, canvas: &str) -> String {
         }
         SceneShape::Timer { area, elapsed_permille } => {
             let (x, y) = centre(area.as_position());
-            let wide = i32::from(area.width - 1) * CELL_SIZE.0;
-            let done = wide * i32::from(*elapsed_permille) / 1_000;
-            rect((x, y - 5), wide, 10, &format!("fill=\"{canvas}\" {}", stroke(ColorRole::Lag, false)))
+            let box_width = i32::from(area.width - 1) * CELL_WIDTH;
+            let done = box_width * i32::from(*elapsed_permille) / 1_000;
+            rect((x, y - 5), box_width, 10, &format!("fill=\"{canvas}\" {}", stroke(ColorRole::Lag, false)))
                 + &rect((x, y - 5), done, 10, &format!("fill=\"{}\"", color(ColorRole::Lag)))
         }
     }
