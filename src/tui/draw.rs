@@ -27,7 +27,7 @@ use super::widgets::timeline;
 use super::{attached, glyphs, header};
 use crate::input::KeyCode;
 use crate::keymap::key_for_name;
-use kafkarium_view::{ClusterView, ViewTimeMode};
+use kafkarium_view::{ClusterView, LedgerView, ViewTimeMode};
 use ratatui::buffer::{Buffer, Cell};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
@@ -59,6 +59,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     {
         return learn::presenter::draw_presenter_mode(pen, model, view, lesson, frame.area);
     }
+
     if !model.shows_only_lesson_picture() {
         header::draw(pen, model, view, frame);
         match lesson {
@@ -70,6 +71,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
         draw_ledger_row(pen, view, frame, y);
         attached::draw_missing_data_row(pen, model, view, frame, y);
     }
+
     if attached::draw_no_data_page(pen, model, view, frame.body) {
         // The cluster has no data for this screen.
     } else if model.shows_welcome_page() {
@@ -83,6 +85,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
         let is_focused = model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
         timeline::draw(pen, &frame, view, model.cluster.event, is_focused);
     }
+
     if matches!(view.clock, ViewTimeMode::Rewound { .. }) {
         draw_past_view_marker(pen, frame);
     }
@@ -93,7 +96,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
 /// Dialogs and messages above the screen.
 fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let below_header = Rect { y: frame.header + 1, height: frame.hints.saturating_sub(frame.header + 1), ..frame.area };
-    let beside = model.visible_records_screen().and_then(|_| records::form_area(frame));
+    let form_beside_records = model.visible_records_screen().and_then(|_| records::form_area(frame));
     // Messages cover neither the legend, nor the newest part of the timeline, nor the keys of a dialog. Beside a form they are at the
     // top or at the left.
     let above_timeline = Rect { height: frame.timeline.y.saturating_sub(below_header.y + 1), ..below_header };
@@ -103,9 +106,10 @@ fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scr
         let others = toast::draw_confirmation(pen, &model.toasts, row);
         toast::draw_newest_toasts(pen, &others, above_timeline, toast::ToastPosition::Bottom);
     }
+
     for overlay in &model.overlays {
         // A user who produces sees the new record beside the form.
-        if let (Dialog::Form(_), Some(area)) = (overlay, beside) {
+        if let (Dialog::Form(_), Some(area)) = (overlay, form_beside_records) {
             overlay.draw(pen, view, area);
             continue;
         }
@@ -113,7 +117,8 @@ fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scr
         overlay.draw(pen, view, below_header);
     }
     attached::draw_real_cluster_warning(pen, model, view, frame);
-    match beside.filter(|_| has_form) {
+
+    match form_beside_records.filter(|_| has_form) {
         Some(form) => {
             let left = Rect { width: form.x.saturating_sub(above_timeline.x), ..above_timeline };
             toast::draw_newest_toasts(pen, &model.toasts, left, toast::ToastPosition::Bottom);
@@ -135,11 +140,11 @@ fn draw_past_view_marker(pen: &mut Pen<'_>, frame: ScreenLayout) {
 }
 
 /// Shows an audience the last key and its meaning.
-fn draw_pressed_key(pen: &mut Pen<'_>, echo: PressedKeyLabel, frame: ScreenLayout) {
+fn draw_pressed_key(pen: &mut Pen<'_>, pressed: PressedKeyLabel, frame: ScreenLayout) {
     let theme = pen.theme;
     let pieces = [
-        styled(format!("   {}   ", echo.keys), theme.badge_style(ColorRole::Focus)),
-        styled(format!("  {}", echo.help), theme.bold(ColorRole::Text)),
+        styled(format!("   {}   ", pressed.keys), theme.badge_style(ColorRole::Focus)),
+        styled(format!("  {}", pressed.help), theme.bold(ColorRole::Text)),
     ];
     pen.draw_styled(frame.area.x + 1, frame.hints, frame.area.width.saturating_sub(2), &pieces);
 }
@@ -176,12 +181,14 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
     let why_hint = theme.styled_key_hint("w", " why?");
     let end = frame.area.right().saturating_sub(1);
     let x = frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow);
+
     let chip = format!(" {} ", headline.chip);
     let at = pen.draw_text(x, y, end.saturating_sub(x), &chip, theme.badge_style(headline_color(headline.level))) + 1;
     let available = end.saturating_sub(at);
+
     // On a narrow terminal the sentence comes first and `w why?` only where it leaves room.
-    let reserve = if frame.width == WidthBreakpoint::Narrow { 0 } else { 7 };
-    let sentence = headline.longest_fitting(available.saturating_sub(reserve));
+    let why_cells = if frame.width == WidthBreakpoint::Narrow { 0 } else { 7 };
+    let sentence = headline.longest_fitting(available.saturating_sub(why_cells));
     let pieces: Vec<StyledText<'_>> = sentence
         .iter()
         .map(|(tone, text)| {
@@ -194,6 +201,7 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
             styled(text.as_str(), style)
         })
         .collect();
+
     let after = pen.draw_styled(at, y, available, &pieces);
     pen.draw_styled_right(after + 1, end, y, &why_hint);
 }
@@ -202,71 +210,75 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
 fn draw_ledger_row(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout, y: u16) {
     let Some(ledger) = view.ledger else { return };
     let theme = pen.theme;
-    let dim = theme.fg(ColorRole::Dim);
     let broken = view.verdict.broken.as_ref();
-    let bad = broken.is_some() || ledger.lost > 0 || ledger.duplicated > 0 || ledger.reordered > 0;
-    let (glyph, role) = match (bad, ledger.unknown_since_ms) {
+    let is_bad = broken.is_some() || ledger.lost > 0 || ledger.duplicated > 0 || ledger.reordered > 0;
+    let (glyph, role) = match (is_bad, ledger.unknown_since_ms) {
         (true, _) => (glyphs::DEAD, ColorRole::Dead),
         (false, Some(_)) => (glyphs::ATTENTION, ColorRole::Lag),
         (false, None) => (glyphs::DONE, ColorRole::Sync),
     };
-    let x = frame.area.x + 1;
-    let cells = frame.area.width.saturating_sub(2);
-    let mut pieces: Vec<StyledText<'_>> = vec![styled(format!("{glyph} "), theme.bold(role))];
+    let mut pieces = vec![styled(format!("{glyph} "), theme.bold(role))];
     if let Some(broken) = broken {
         pieces.push(styled(format!("{} broken   ", broken.rule), theme.bold(ColorRole::Dead)));
     }
-    let ago = ledger.unknown_since_ms.map(|since| format_duration(view.at_ms.saturating_sub(since)));
-    let long = ago.as_ref().map_or_else(String::new, |ago| format!("   not known for sure since {ago} ago"));
-    let short = ago.as_ref().map_or_else(String::new, |ago| format!("   unknown for {ago}"));
+
     // On a narrow terminal there are fewer words, but always the losses.
-    let forms = [
-        (" records acknowledged", true, &long),
-        (" acknowledged", true, &long),
-        (" acknowledged", true, &short),
-        (" acknowledged", false, &short),
-    ];
-    let forms = forms.map(|(acknowledged, has_readable, tail)| {
-        let mut pieces =
-            vec![styled(format_count(ledger.acked), theme.bold(ColorRole::Text)), styled(acknowledged, dim)];
-        if has_readable {
-            pieces.push(styled(
-                format!("   {}", format_count(ledger.readable.saturating_sub(ledger.unavailable))),
-                theme.bold(ColorRole::Text),
-            ));
-            pieces.push(styled(" readable", dim));
-        }
-        if ledger.unavailable > 0 {
-            pieces.push(styled(
-                format!("   {} unavailable", format_count(ledger.unavailable)),
-                theme.bold(ColorRole::Lag),
-            ));
-        }
-        for (number, word) in
-            [(ledger.lost, "lost"), (ledger.duplicated, "duplicated"), (ledger.reordered, "reordered")]
-        {
-            if number == 0 && word != "lost" && !has_readable && ledger.unavailable + ledger.unacked_sent > 0 {
-                continue;
-            }
-            let style = if number > 0 { theme.bold(ColorRole::Dead) } else { theme.bold(ColorRole::Text) };
-            pieces.push(styled(format!("   {}", format_count(number)), style));
-            pieces.push(styled(format!(" {word}"), dim));
-        }
-        if ledger.unacked_sent > 0 {
-            let found = format!(
-                "   acks=0: {} of {} stored",
-                format_count(ledger.unacked_found),
-                format_count(ledger.unacked_sent)
-            );
-            pieces.push(styled(found, dim));
-        }
-        pieces.push(styled(tail.clone(), theme.fg(ColorRole::Lag)));
-        pieces
-    });
+    let cells = frame.area.width.saturating_sub(2);
     let available = cells.saturating_sub(styled_width(&pieces));
-    let fitting = forms.iter().find(|pieces| styled_width(pieces) <= available).unwrap_or(&forms[3]);
-    pieces.extend(fitting.iter().cloned());
-    pen.draw_styled(x, y, cells, &pieces);
+    let counts = |length| ledger_pieces(theme, ledger, view.at_ms, length);
+    let mut longer_forms = [LedgerLength::Full, LedgerLength::Long, LedgerLength::Short].into_iter().map(counts);
+    let fitting = longer_forms.find(|form| styled_width(form) <= available);
+    pieces.extend(fitting.unwrap_or_else(|| counts(LedgerLength::Shortest)));
+    pen.draw_styled(frame.area.x + 1, y, cells, &pieces);
+}
+
+/// How many words the ledger's row has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LedgerLength {
+    Shortest,
+    Short,
+    Long,
+    Full,
+}
+
+/// The counts of the ledger with their words.
+fn ledger_pieces(theme: &Theme, ledger: LedgerView, now_ms: u64, length: LedgerLength) -> Vec<StyledText<'static>> {
+    let dim = theme.fg(ColorRole::Dim);
+    let strong = theme.bold(ColorRole::Text);
+    let acknowledged = if length == LedgerLength::Full { " records acknowledged" } else { " acknowledged" };
+    let mut pieces = vec![styled(format_count(ledger.acked), strong), styled(acknowledged, dim)];
+
+    if length > LedgerLength::Shortest {
+        let readable = ledger.readable.saturating_sub(ledger.unavailable);
+        pieces.extend([styled(format!("   {}", format_count(readable)), strong), styled(" readable", dim)]);
+    }
+    if ledger.unavailable > 0 {
+        pieces.push(styled(format!("   {} unavailable", format_count(ledger.unavailable)), theme.bold(ColorRole::Lag)));
+    }
+
+    let is_crowded = length == LedgerLength::Shortest && ledger.unavailable + ledger.unacked_sent > 0;
+    for (count, word) in [(ledger.lost, "lost"), (ledger.duplicated, "duplicated"), (ledger.reordered, "reordered")] {
+        if count == 0 && word != "lost" && is_crowded {
+            continue;
+        }
+        let style = if count > 0 { theme.bold(ColorRole::Dead) } else { strong };
+        pieces.extend([styled(format!("   {}", format_count(count)), style), styled(format!(" {word}"), dim)]);
+    }
+
+    if ledger.unacked_sent > 0 {
+        let found = format_count(ledger.unacked_found);
+        let sent = format_count(ledger.unacked_sent);
+        pieces.push(styled(format!("   acks=0: {found} of {sent} stored"), dim));
+    }
+    if let Some(since_ms) = ledger.unknown_since_ms {
+        let age = format_duration(now_ms.saturating_sub(since_ms));
+        let text = match length {
+            LedgerLength::Full | LedgerLength::Long => format!("   not known for sure since {age} ago"),
+            LedgerLength::Short | LedgerLength::Shortest => format!("   unknown for {age}"),
+        };
+        pieces.push(styled(text, theme.fg(ColorRole::Lag)));
+    }
+    pieces
 }
 
 fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
@@ -301,10 +313,14 @@ pub(crate) fn hinted_key_at(model: &Model, frame: ScreenLayout, column: u16) -> 
     let mut buffer = Buffer::empty(frame.area);
     draw_screen(&mut Pen { buffer: &mut buffer, theme: &model.theme }, model, &model.view, frame);
     let cells = Vec::from_iter((frame.area.x..frame.area.right()).map(|x| &buffer[(x, frame.hints)]));
+
+    // A key is recognised by its style.
     let key_color = model.theme.bold(ColorRole::Focus).fg;
     let is_key =
         |cell: &&Cell| cell.modifier.contains(Modifier::BOLD) && key_color.is_none_or(|color| color == cell.fg);
     let text = |cells: &[&Cell]| String::from_iter(cells.iter().map(|cell| cell.symbol()));
+
+    // Within a list such as `h l`, a click on a key means that key, and a click on the label the first one.
     let before = cells.get(..=usize::from(column.checked_sub(frame.area.x)?))?;
     let last = before.iter().rposition(is_key)?;
     let is_on_key = last + 1 == before.len();
@@ -312,6 +328,7 @@ pub(crate) fn hinted_key_at(model: &Model, frame: ScreenLayout, column: u16) -> 
         .iter()
         .rposition(|cell| !is_key(cell) || is_on_key && cell.symbol() == " ")
         .map_or(0, |index| index + 1);
+
     // Two blanks end a label.
     if text(&before[last..]).contains("  ") {
         return None;

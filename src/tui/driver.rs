@@ -19,7 +19,9 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::time::Duration;
 
+/// The least time between two frames if only offsets and rates have changed.
 const PROGRESS_FRAME_TIME: Duration = Duration::from_millis(100);
+/// The same if only the clock has changed.
 const CLOCK_FRAME_TIME: Duration = Duration::from_millis(250);
 /// How long a change flashes.
 const FLASH_TIME: Duration = Duration::from_millis(600);
@@ -38,6 +40,7 @@ pub struct ConsoleModelDriver {
     pending_change: ViewChangeLevel,
     /// There was input since the last frame, so the next one comes sooner.
     has_input: bool,
+    /// When the cluster's state has last changed.
     event_at: Option<Duration>,
     last_request: Option<ViewRequest>,
     tail: Option<TailId>,
@@ -119,6 +122,7 @@ impl ConsoleModelDriver {
             Cmd::Submit(_) => self.outbox.push(cmd.clone()),
             _ => {}
         }
+
         match execute_on_backend(backend, cmd) {
             CmdDispatchOutcome::Handled(msg) => return msg,
             CmdDispatchOutcome::Unhandled(cmd) => match cmd {
@@ -145,6 +149,7 @@ impl ConsoleModelDriver {
             self.pending_change = ViewChangeLevel::State;
             self.dispatch_message(backend, Msg::Reply(reply));
         }
+
         if let (Some(tail), capacity @ 1..) = (self.tail, self.model.remaining_tail_capacity()) {
             let batch = backend.poll_tail(tail, capacity);
             if !batch.records.is_empty() || batch.skipped > 0 {
@@ -152,36 +157,43 @@ impl ConsoleModelDriver {
             }
             self.dispatch_message(backend, Msg::Tail(batch));
         }
+
         if let Some(state) = backend.sql_state().filter(|state| !self.sql.shows_same_as(state)) {
             self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             self.sql = state.clone();
             self.dispatch_message(backend, Msg::Sql(state));
         }
+
         if let Some((line, reply)) = backend.poll_read_only_reply() {
             self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             self.dispatch_message(backend, Msg::QueryReply(line, reply));
         }
+
         let change = backend.poll_change();
         if change == ViewChangeLevel::State {
             self.event_at = Some(now);
         }
         self.pending_change = self.pending_change.max(change).max(self.pending_animation(now));
+
+        // The model needs other data than the last view has.
         if self.last_request.as_ref() != Some(&self.model.view_request()) {
             self.pending_change = ViewChangeLevel::State;
         }
-        let shown = (self.model.toasts.len(), self.model.pressed_key);
+
+        // Toasts and the label of a pressed key expire with a tick.
+        let before_tick = (self.model.toasts.len(), self.model.pressed_key);
         self.dispatch_message(backend, Msg::Tick(whole_millis(now)));
-        if (self.model.toasts.len(), self.model.pressed_key) != shown {
+        if (self.model.toasts.len(), self.model.pressed_key) != before_tick {
             self.pending_change = ViewChangeLevel::State;
         }
     }
 
     /// Changes that do not come from the cluster: flashes and the clock. There are none while time is paused.
     fn pending_animation(&self, now: Duration) -> ViewChangeLevel {
-        let live = matches!(self.model.view.clock, ViewTimeMode::Live { .. });
-        let flashes = self.event_at.is_some_and(|at| now < at + FLASH_TIME) && !self.model.theme.reduced_motion;
-        let clock = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME_TIME);
-        if live && (flashes || clock) { ViewChangeLevel::Progress } else { ViewChangeLevel::Nothing }
+        let is_live = matches!(self.model.view.clock, ViewTimeMode::Live { .. });
+        let is_flashing = self.event_at.is_some_and(|at| now < at + FLASH_TIME) && !self.model.theme.reduced_motion;
+        let is_clock_due = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME_TIME);
+        if is_live && (is_flashing || is_clock_due) { ViewChangeLevel::Progress } else { ViewChangeLevel::Nothing }
     }
 
     /// Gets the view for the next frame.

@@ -82,17 +82,38 @@ impl<'p, 'b> RowWriter<'p, 'b> {
     }
 }
 
+/// The widths of the groups' columns, in cells. A column without room has 0.
+struct GroupColumns {
+    name: u16,
+    state: u16,
+    topics: u16,
+    /// The sparkline of the lag.
+    history: u16,
+    age: u16,
+}
+
+impl GroupColumns {
+    const MEMBERS: u16 = 7;
+    const LAG: u16 = 8;
+
+    fn new(total: u16) -> GroupColumns {
+        GroupColumns {
+            name: (total / 5).min(40),
+            state: if total >= 90 { 9 } else { 0 },
+            topics: if total >= 112 { total / 8 } else { 0 },
+            history: if total >= 126 { 12 } else { 6 },
+            age: if total >= 80 { 8 } else { 0 },
+        }
+    }
+}
+
 fn draw_groups(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
     let theme = pen.theme;
     let area = layout.groups;
     let faint = theme.fg(ColorRole::Faint);
     let dim = theme.fg(ColorRole::Dim);
-    let from_width = |least: u16, cells: u16| if area.width >= least { cells } else { 0 };
-    let name = (area.width / 5).min(40);
-    let state = from_width(90, 9);
-    let topics = from_width(112, area.width / 8);
-    let history = 6 + from_width(126, 6);
-    let age = from_width(80, 8);
+    let columns = GroupColumns::new(area.width);
+
     let mut row = RowWriter::new(pen, area, area.y);
     let total = view.group_summaries.as_ref().map_or(0, |groups| groups.total);
     if total == 0 {
@@ -104,41 +125,55 @@ fn draw_groups(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
             faint,
         );
     }
-    for (cells, heading) in [(name, "GROUP"), (state, "STATE"), (7, "MEMBERS"), (topics, "READS")] {
-        row.left(cells, heading, faint);
-    }
-    row.right(history + 8, "LAG IN RECORDS", faint);
-    row.right(age, "AGE", faint);
+
+    row.left(columns.name, "GROUP", faint);
+    row.left(columns.state, "STATE", faint);
+    row.left(GroupColumns::MEMBERS, "MEMBERS", faint);
+    row.left(columns.topics, "READS", faint);
+    row.right(columns.history + GroupColumns::LAG, "LAG IN RECORDS", faint);
+    row.right(columns.age, "AGE", faint);
     if let hidden @ 1.. = total - visible_groups(layout, view).count() {
         row.right(row.remaining(), &format!("{} more", format_count(hidden as u64)), dim);
     }
+
     for (y, group) in visible_groups(layout, view) {
-        let (trend, role) = describe_trend(group);
-        let is_problem = matches!(role, ColorRole::Lag | ColorRole::Dead);
-        let strong = if is_problem { theme.bold(role) } else { theme.fg(ColorRole::Text) };
-        let unknown = if group.row.is_lag_awaited { "…" } else { UNKNOWN };
-        let mut row = RowWriter::new(pen, area, y);
-        row.left(name, &group.row.name, strong);
-        row.left(state, state_glyph(group.row.state).2, dim);
-        row.right(7, &group.row.members.map_or_else(|| unknown.to_owned(), |count| count.to_string()), dim);
-        let all = group.topics.join(", ");
-        match &group.topics[..] {
-            [first, others @ ..] if width(&all) > topics && !others.is_empty() => {
-                row.left(topics, &format!("{first} +{}", others.len()), dim)
-            }
-            _ => row.left(topics, &all, dim),
-        }
-        // The lag of a group that keeps up only follows its commits.
-        let samples = if group.trend < GroupLagTrend::KeepsUp { &group.row.lag_history[..] } else { &[] };
-        let style = theme.fg(if is_problem { role } else { ColorRole::Faint });
-        sparkline::draw(row.pen, row.x, y, history.min(row.remaining()), samples, style);
-        row.x += history;
-        let lag = group.waiting_records.filter(|_| !group.row.is_lag_awaited).or(group.row.lag);
-        row.right(8, &lag.map_or_else(|| unknown.to_owned(), format_count), strong);
-        row.right(age, &format_age(group), dim);
-        let with_cause = group.cause.map_or_else(|| trend.to_owned(), |cause| format!("{trend}: {}", cause.label()));
-        row.left(u16::MAX, longest_fitting(&[&with_cause, trend], row.remaining()), theme.fg(role));
+        draw_group(RowWriter::new(pen, area, y), &columns, group);
     }
+}
+
+fn draw_group(mut row: RowWriter<'_, '_>, columns: &GroupColumns, group: &GroupSummary) {
+    let theme = row.pen.theme;
+    let dim = theme.fg(ColorRole::Dim);
+    let (trend, role) = describe_trend(group);
+    let is_problem = matches!(role, ColorRole::Lag | ColorRole::Dead);
+    let strong = if is_problem { theme.bold(role) } else { theme.fg(ColorRole::Text) };
+    let unknown = if group.row.is_lag_awaited { "…" } else { UNKNOWN };
+
+    row.left(columns.name, &group.row.name, strong);
+    let (_, _, state) = state_glyph(group.row.state);
+    row.left(columns.state, state, dim);
+    let members = group.row.members.map_or_else(|| unknown.to_owned(), |count| count.to_string());
+    row.right(GroupColumns::MEMBERS, &members, dim);
+
+    let all_topics = group.topics.join(", ");
+    match &group.topics[..] {
+        [first, others @ ..] if width(&all_topics) > columns.topics && !others.is_empty() => {
+            row.left(columns.topics, &format!("{first} +{}", others.len()), dim)
+        }
+        _ => row.left(columns.topics, &all_topics, dim),
+    }
+
+    // The lag of a group that keeps up only follows its commits.
+    let samples = if group.trend < GroupLagTrend::KeepsUp { &group.row.lag_history[..] } else { &[] };
+    let style = theme.fg(if is_problem { role } else { ColorRole::Faint });
+    sparkline::draw(row.pen, row.x, row.y, columns.history.min(row.remaining()), samples, style);
+    row.x += columns.history;
+
+    let lag = group.waiting_records.filter(|_| !group.row.is_lag_awaited).or(group.row.lag);
+    row.right(GroupColumns::LAG, &lag.map_or_else(|| unknown.to_owned(), format_count), strong);
+    row.right(columns.age, &format_age(group), dim);
+    let with_cause = group.cause.map_or_else(|| trend.to_owned(), |cause| format!("{trend}: {}", cause.label()));
+    row.left(u16::MAX, longest_fitting(&[&with_cause, trend], row.remaining()), theme.fg(role));
 }
 
 fn format_age(group: &GroupSummary) -> String {
@@ -175,12 +210,14 @@ fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
 fn draw_errors(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
     let theme = pen.theme;
     let area = layout.errors;
+
     let widest =
         |cells: fn(&ClientError) -> u16| visible_errors(layout, view).map(|(_, error)| cells(error)).max().unwrap_or(0);
     let client = widest(|error| width(short_client_id(&error.key.client))).min(area.width / 5).max(6);
     let name = widest(|error| width(error.key.kind.name()));
-    let location = widest(|error| width(&error.location()));
-    let location = location.min(area.width / 4);
+    let location = widest(|error| width(&error.location())).min(area.width / 4);
+
+    // The first row ends with the number of errors that have no row.
     let hidden = view.health.client_errors.len() - visible_errors(layout, view).count();
     let more = if hidden > 0 { format!("  {hidden} more") } else { String::new() };
     let first_end = pen.draw_text_right(area.x, area.right() - 1, area.y, &more, theme.fg(ColorRole::Dim));
@@ -190,6 +227,7 @@ fn draw_errors(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
             row.left(cells, heading, theme.fg(ColorRole::Faint));
         }
     }
+
     for (y, error) in visible_errors(layout, view) {
         let mut row = RowWriter::new(pen, area, y);
         if y == area.y {
@@ -199,6 +237,7 @@ fn draw_errors(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
         let style = if error.has_recovered { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Dead) };
         row.left(name, error.key.kind.name(), style);
         row.left(location, &error.location(), theme.fg(ColorRole::Text));
+
         let age = format!("{} s ago", view.at_ms.saturating_sub(error.last_ms) / 1_000);
         let counted = format!("{age}, {}", pluralize(error.count, "time"));
         let long = format!("{counted}{}", if error.has_recovered { "; it has recovered" } else { "" });

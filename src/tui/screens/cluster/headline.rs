@@ -20,6 +20,7 @@ fn rejoined_broker_without_leadership(view: &ClusterView) -> Option<BrokerId> {
 pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
     let partitions = pluralize(u64::from(view.user_totals().partitions), "partition");
     let rate = format_count(view.user_totals().records_in_per_s);
+
     if let Some(back) = rejoined_broker_without_leadership(view) {
         return new_headline(
             "HEALTHY",
@@ -40,6 +41,7 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
         )
         .with_explanation_subject(ExplanationSubject::Broker(back));
     }
+
     if view.user_totals().records_in_per_s == 0 {
         // The rate of an attached cluster is known after the second query of the offsets.
         let is_measured = view.host.attached.is_none() || view.at_ms >= MEASURED_MS;

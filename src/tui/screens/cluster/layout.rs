@@ -25,6 +25,32 @@ const SPACIOUS_FROM_ROWS: u16 = 24;
 /// Further groups leave this many of the free rows to errors and the legend.
 const ERROR_ROWS: u16 = 4;
 
+/// A column of the table that can grow.
+#[derive(Debug, Clone, Copy)]
+enum Column {
+    Name,
+    /// All columns of brokers, which have the same width.
+    Brokers,
+    /// It has its whole width or none.
+    Rate,
+    /// It has its whole width or none.
+    Offsets,
+}
+
+/// The order in which columns get spare cells, each with the most that it grows in this turn.
+const WIDENING_ORDER: [(Column, u16); 10] = [
+    (Column::Brokers, 7),
+    (Column::Name, 4),
+    (Column::Rate, RATE_CELLS),
+    (Column::Name, 5),
+    (Column::Brokers, 9),
+    (Column::Name, 5),
+    (Column::Offsets, OFFSETS_CELLS),
+    (Column::Brokers, 4),
+    (Column::Name, 16),
+    (Column::Brokers, 12),
+];
+
 /// One broker's column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct BrokerColumn {
@@ -48,29 +74,31 @@ pub(super) struct ColumnWidths {
 }
 
 impl ColumnWidths {
-    /// Gives every broker a narrow column first, and then widens the columns in a fixed order.
+    /// Gives every broker a narrow column first, and then widens the columns in the order of [`WIDENING_ORDER`].
     fn new(cells: u16, brokers: usize) -> ColumnWidths {
         let mut widths = ColumnWidths { name: 10, rate: 0, broker: 12, offsets: 0, broker_count: 0 };
         let available = cells.saturating_sub(widths.before_brokers() + 1);
         let count = (available / widths.broker).min(u16::try_from(brokers).unwrap_or(u16::MAX)).max(1);
         widths.broker_count = count;
         let mut spare = if usize::from(count) < brokers { 0 } else { available.saturating_sub(count * widths.broker) };
-        // Returns how many of `most` steps of a cost fit. After an incomplete step no later one is taken.
-        let mut take = |most: u16, cost: u16| {
-            let steps = most.min(spare / cost);
-            spare = if steps < most { 0 } else { spare - steps * cost };
-            steps
-        };
-        widths.broker += take(7, count);
-        widths.name += take(4, 1);
-        widths.rate = take(1, RATE_CELLS) * RATE_CELLS;
-        widths.name += take(5, 1);
-        widths.broker += take(9, count);
-        widths.name += take(5, 1);
-        widths.offsets = take(1, OFFSETS_CELLS) * OFFSETS_CELLS;
-        widths.broker += take(4, count);
-        widths.name += take(16, 1);
-        widths.broker += take(12, count);
+
+        for (column, growth_max) in WIDENING_ORDER {
+            // The width that grows, by how much in a step, and the cells that a step costs in all.
+            let (width, step, cost) = match column {
+                Column::Name => (&mut widths.name, 1, 1),
+                Column::Brokers => (&mut widths.broker, 1, count),
+                Column::Rate => (&mut widths.rate, growth_max, growth_max),
+                Column::Offsets => (&mut widths.offsets, growth_max, growth_max),
+            };
+            let growth = growth_max.min(spare / cost * step);
+            *width += growth;
+            spare -= growth / step * cost;
+
+            // A later column must not take the rest, or it would lose it again on a wider terminal.
+            if growth < growth_max {
+                break;
+            }
+        }
         widths
     }
 
@@ -109,31 +137,37 @@ impl ClusterLayout {
     pub(super) fn new(model: &Model, view: &ClusterView, frame: ScreenLayout) -> ClusterLayout {
         let body = frame.body;
         let is_dense = model.cluster.dense;
-        let rows = |count: usize| u16::try_from(count).unwrap_or(u16::MAX - 1);
+        let to_rows = |count: usize| u16::try_from(count).unwrap_or(u16::MAX - 1);
         let has_cards = body.height >= CARDS_FROM_ROWS && !is_dense;
         let gap = u16::from(body.height >= SPACIOUS_FROM_ROWS && !is_dense);
         let part = |y: u16, height: u16| Rect { y, height: height.min(body.bottom().saturating_sub(y)), ..body };
+
         let controllers = part(body.y, u16::from(!view.controllers.is_empty()));
         let brokers = part(controllers.bottom(), if has_cards { 6 } else { 2 });
         let table_y = brokers.bottom() + gap;
-        let group_count = view.group_summaries.as_ref().map_or(0, |groups| rows(groups.rows.len()));
+
+        let group_count = view.group_summaries.as_ref().map_or(0, |groups| to_rows(groups.rows.len()));
         let group_rows =
             if group_count == 0 && frame.is_lesson_view { 0 } else { 1 + group_count.min(reserved_group_rows(frame)) };
         // A lesson is about its partitions, so the other parts get only the rows that these leave.
         let reserved =
             if is_dense || frame.is_lesson_view { 0 } else { gap + group_rows + if has_cards { 3 } else { 1 } };
         let table_capacity = body.bottom().saturating_sub(table_y + reserved);
-        let table = part(table_y, rows(view.rows.total).max(1).min(table_capacity));
+        let table = part(table_y, to_rows(view.rows.total).max(1).min(table_capacity));
+
+        // Further groups get the rows that the table does not need.
         let more_groups = group_count
             .saturating_sub(reserved_group_rows(frame))
             .min((table_capacity - table.height).saturating_sub(ERROR_ROWS));
         let groups = part(table.bottom() + gap, group_rows + more_groups);
         let groups = if groups.height < group_rows.min(2) { Rect { height: 0, ..groups } } else { groups };
+
         let error_rows =
-            if view.health.client_errors.is_empty() { 0 } else { 1 + rows(view.health.client_errors.len()) };
+            if view.health.client_errors.is_empty() { 0 } else { 1 + to_rows(view.health.client_errors.len()) };
         let is_separated = groups.bottom() + gap + error_rows <= body.bottom();
         let errors = part(groups.bottom() + if is_separated { gap } else { 0 }, error_rows);
-        let used = if errors.is_empty() { groups.bottom() } else { errors.bottom() };
+        let used_until = if errors.is_empty() { groups.bottom() } else { errors.bottom() };
+
         let widths = ColumnWidths::new(body.width, view.brokers.len());
         let shown = visible_brokers(model, view, widths.broker_count.into());
         let positions = (body.x + widths.before_brokers()..).step_by(widths.broker.into());
@@ -142,6 +176,7 @@ impl ClusterLayout {
             broker: view.brokers[index].id,
             x,
         });
+
         ClusterLayout {
             controllers,
             brokers,
@@ -150,7 +185,7 @@ impl ClusterLayout {
             table_capacity,
             groups,
             errors,
-            legend: (model.legend && !is_dense && used < body.bottom()).then(|| body.bottom() - 1),
+            legend: (model.legend && !is_dense && used_until < body.bottom()).then(|| body.bottom() - 1),
             widths,
             columns: columns.collect(),
         }
@@ -192,6 +227,7 @@ fn visible_brokers(model: &Model, view: &ClusterView, fit: usize) -> Vec<usize> 
         let is_healthy = card.state == BrokerState::Running && card.faults.is_empty();
         (model.cluster.broker != Some(card.id), is_healthy, !selected_row.is_some_and(is_in_row))
     };
+
     let mut order: Vec<usize> = (0..view.brokers.len()).collect();
     order.sort_by_key(|index| rank(&view.brokers[*index]));
     order.truncate(fit);

@@ -16,14 +16,16 @@ use crate::pen::{Pen, longest_fitting, truncate_partition_name};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::mark::{self, StatusIndicator};
 use kafkarium_view::{
-    BrokerCard, BrokerReplicaCounts, ClusterView, PartitionRow, PartitionRowOrder, PartitionSeverity,
+    BrokerCard, BrokerId, BrokerReplicaCounts, ClusterView, PartitionRow, PartitionRowOrder, PartitionSeverity,
     ReplicaSyncStatus, ReplicaView,
 };
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 
-/// How long a new leader's glyph flashes, in turns of 150 ms.
+/// How long a new leader's glyph flashes, in milliseconds.
 const FLASH_MS: u64 = 450;
+/// How long it is on or off meanwhile.
+const FLASH_PHASE_MS: u64 = 150;
 /// How long a leader counts as new, in milliseconds.
 const NEW_LEADER_MS: u64 = 30_000;
 /// The smallest scale of the bars, in records. It grows by a factor of four, so it changes rarely.
@@ -43,9 +45,9 @@ pub(super) struct PartitionTable<'a> {
 /// The lag of a replica, without the records that are written between the reports of two brokers.
 fn significant_lag(view: &ClusterView, row: &PartitionRow, replica: &ReplicaView) -> u64 {
     let skew_ms = if view.host.attached.is_some() { 2_000 } else { 150 };
-    let usual = row.records_per_s.unwrap_or(0).saturating_mul(skew_ms) / 1_000 + 2;
+    let usual_lag = row.records_per_s.unwrap_or(0).saturating_mul(skew_ms) / 1_000 + 2;
     let is_following = replica.role == ReplicaSyncStatus::InSync && row.severity != PartitionSeverity::Stalled;
-    if is_following && replica.behind <= usual { 0 } else { replica.behind }
+    if is_following && replica.behind <= usual_lag { 0 } else { replica.behind }
 }
 
 impl<'a> PartitionTable<'a> {
@@ -54,6 +56,7 @@ impl<'a> PartitionTable<'a> {
         let visible = range.first..range.first + range.count.min(layout.table.height.into());
         let rows = (view.rows.first..).zip(&view.rows.rows).filter(|(index, _)| visible.contains(index)).collect();
         let mut table = PartitionTable { model, view, layout, rows, scale: SCALE_MIN };
+
         let largest = layout.columns.iter().map(|column| table.largest_lag(column)).max().unwrap_or(0);
         while table.scale < largest {
             table.scale = table.scale.saturating_mul(4);
@@ -63,11 +66,16 @@ impl<'a> PartitionTable<'a> {
 
     /// The largest lag in a broker's column.
     pub(super) fn largest_lag(&self, column: &BrokerColumn) -> u64 {
-        let lag = |(_, row): &(usize, &PartitionRow)| match &row.summary {
-            Some(summary) => Some(summary.brokers.get(&column.broker)?.lag_max),
-            None => Some(significant_lag(self.view, row, row.replicas.iter().find(|one| one.broker == column.broker)?)),
-        };
-        self.rows.iter().filter_map(lag).max().unwrap_or(0)
+        self.rows.iter().filter_map(|(_, row)| self.lag_on_broker(row, column.broker)).max().unwrap_or(0)
+    }
+
+    /// The lag of a partition's replica, or the largest of a topic's; `None` if the broker has none.
+    fn lag_on_broker(&self, row: &PartitionRow, broker: BrokerId) -> Option<u64> {
+        if let Some(summary) = &row.summary {
+            return Some(summary.brokers.get(&broker)?.lag_max);
+        }
+        let replica = row.replicas.iter().find(|replica| replica.broker == broker)?;
+        Some(significant_lag(self.view, row, replica))
     }
 
     pub(super) fn draw(&self, pen: &mut Pen<'_>) {
@@ -75,6 +83,7 @@ impl<'a> PartitionTable<'a> {
         let area = self.layout.table;
         let list = &self.model.cluster.list;
         self.draw_headings(pen);
+
         if self.view.rows.total == 0 {
             let text = match (list.active_filter(), self.view.brokers.iter().any(|card| card.state.is_responsive())) {
                 ("", true) => "No partitions.".into(),
@@ -83,10 +92,12 @@ impl<'a> PartitionTable<'a> {
             };
             pen.draw_text(area.x + 3, area.y, area.width.saturating_sub(3), &text, theme.fg(ColorRole::Text));
         }
+
         let range = self.layout.visible_rows(list.first, self.view.rows.total);
         for (index, row) in &self.rows {
             self.draw_row(pen, row, *index == list.index, area.y + (index - range.first) as u16);
         }
+
         if range.below > 0 {
             let y = area.bottom() - 1;
             let text = format!("… {} more", format_count(range.below as u64));
@@ -120,6 +131,7 @@ impl<'a> PartitionTable<'a> {
             PartitionRowOrder::RecordsBehind => "BY LAG ↓",
             PartitionRowOrder::Rate => "BY RATE ↓",
         };
+
         pen.draw_text(x, y, layout.widths.name, title, style);
         pen.draw_text_right(x, in_sync_end, y, "IN SYNC", style);
         pen.draw_text_right(in_sync_end, rate_end, y, "IN /s", style);
@@ -145,6 +157,7 @@ impl<'a> PartitionTable<'a> {
             pen.draw_text(area.x + 1, y, area.width.saturating_sub(1), &text, theme.fg(ColorRole::Dim));
             return;
         }
+
         self.draw_name(pen, row, is_selected, y);
         self.draw_numbers(pen, row, y);
         self.draw_separators(pen, y);
@@ -170,11 +183,13 @@ impl<'a> PartitionTable<'a> {
             Some(_) if !row.name.is_internal() => theme.bold(ColorRole::Text),
             _ => theme.fg(ColorRole::Dim),
         };
+
         let Some(summary) = &row.summary else {
             pen.draw_text(x + 2, y, is_blocked.into(), state.glyph, style);
             pen.draw_text(x + NAME_INDENT, y, cells, &truncate_partition_name(&row.name.to_string(), cells), style);
             return;
         };
+
         let glyph = if summary.is_expanded { glyphs::EXPANDED } else { glyphs::COLLAPSED };
         pen.draw_text(x + 1, y, 1, glyph, theme.fg(ColorRole::Dim));
         let name = if row.name.is_internal() { "internal" } else { &row.name.topic };
@@ -189,10 +204,12 @@ impl<'a> PartitionTable<'a> {
             row.summary.as_ref().map_or((row.isr.len(), row.replicas.len()), |summary| summary.in_sync);
         let style = if row.is_under_replicated { pen.theme.bold(ColorRole::Lag) } else { dim };
         pen.draw_text_right(self.layout.table.x, in_sync_end, y, &format!("{in_sync}/{replicas}"), style);
+
         if self.layout.widths.rate > 0 && row.records_per_s != Some(0) {
             let rate = row.records_per_s.map_or_else(|| UNKNOWN.to_owned(), format_count);
             pen.draw_text_right(in_sync_end, rate_end, y, &rate, dim);
         }
+
         if self.layout.widths.offsets > 0 && row.summary.is_none() {
             let x = self.layout.brokers_end();
             pen.draw_text_right(x, x + 7, y, &row.leader_epoch.to_string(), dim);
@@ -229,7 +246,10 @@ impl<'a> PartitionTable<'a> {
             (None, Some(_)) => draw_state(pen, cell, state.glyph, state.role, &["leader, new", state.label]),
             (None, None) => draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label]),
         }
-        if !pen.theme.reduced_motion && elected_ms.is_some_and(|ms| ms < FLASH_MS && (ms / 150).is_multiple_of(2)) {
+
+        if !pen.theme.reduced_motion
+            && elected_ms.is_some_and(|ms| ms < FLASH_MS && (ms / FLASH_PHASE_MS).is_multiple_of(2))
+        {
             pen.draw_text(cell.x, cell.y, 1, state.glyph, pen.theme.bold(state.role).add_modifier(Modifier::REVERSED));
         }
     }
@@ -256,14 +276,15 @@ impl<'a> PartitionTable<'a> {
     fn draw_lag(&self, pen: &mut Pen<'_>, cell: Rect, state: StatusIndicator, lag: u64, is_maximum: bool) {
         let theme = pen.theme;
         let is_wide = cell.width >= 24;
-        let full = cell.width.saturating_sub(if is_wide { 14 } else { 8 }).max(2);
-        let cells = (u128::from(lag) * u128::from(full)).div_ceil(self.scale.into()) as u16;
+        let full_bar = cell.width.saturating_sub(if is_wide { 14 } else { 8 }).max(2);
+        let cells = (u128::from(lag) * u128::from(full_bar)).div_ceil(self.scale.into()) as u16;
         let x = pen.draw_text(cell.x, cell.y, 1, state.glyph, theme.fg(state.role)) + 1;
         pen.draw_repeated_glyph(x, cell.y, cells, glyphs::LAG, theme.fg(ColorRole::Lag));
+
         let number = if cell.width < 11 { format_lag(lag) } else { format_count(lag) };
         let number_x = pen.draw_text_right(x, cell.right(), cell.y, &number, theme.bold(ColorRole::Lag));
         if is_maximum && is_wide {
-            pen.draw_text_right(x + full, number_x, cell.y, "up to ", theme.fg(ColorRole::Dim));
+            pen.draw_text_right(x + full_bar, number_x, cell.y, "up to ", theme.fg(ColorRole::Dim));
         }
     }
 }

@@ -15,22 +15,29 @@ use ratatui::layout::Margin;
 impl Model {
     /// What the scene shows; `None` while the console shows something else.
     pub fn scene_options(&self) -> Option<SceneOptions> {
-        let (partition, layers, selected_broker) = match self.view.lesson.as_ref().map(|lesson| &lesson.focus) {
-            Some(LessonFocus::Scene(topic, layers)) if self.screen == Screen::Learn => {
-                (PartitionName::new(topic, 0), layers.clone(), None)
-            }
-            _ if self.screen == Screen::Cluster && self.cluster.shows_scene => {
-                let selected = self.cluster.list.selected.as_ref()?;
-                let mut candidates = [selected].into_iter().chain(self.view.rows.rows.iter().map(|row| &row.name));
-                // No topic has an empty name, so the scene reports that there is none.
-                let none = PartitionName::new("", 0);
-                let selected = candidates.find(|name| !is_internal(&name.topic)).unwrap_or(&none);
-                let partition = PartitionName { partition: selected.partition.max(0), ..selected.clone() };
-                (partition, SceneLayer::ALL[..self.cluster.scene_layers].to_vec(), self.cluster.broker)
-            }
-            _ => return None,
+        let reduced_motion = self.theme.reduced_motion;
+        let lesson_focus = self.view.lesson.as_ref().map(|lesson| &lesson.focus);
+        if let Some(LessonFocus::Scene(topic, layers)) = lesson_focus
+            && self.screen == Screen::Learn
+        {
+            let partition = PartitionName::new(topic, 0);
+            return Some(SceneOptions { partition, layers: layers.clone(), selected_broker: None, reduced_motion });
+        }
+        if self.screen != Screen::Cluster || !self.cluster.shows_scene {
+            return None;
+        }
+
+        // An internal topic has no scene, so the first other topic takes its place.
+        let selected = self.cluster.list.selected.as_ref()?;
+        let mut candidates = [selected].into_iter().chain(self.view.rows.rows.iter().map(|row| &row.name));
+        let partition = match candidates.find(|name| !is_internal(&name.topic)) {
+            // The row of a topic stands for its first partition.
+            Some(name) => PartitionName { partition: name.partition.max(0), ..name.clone() },
+            // No topic has an empty name, so the scene reports that there is none.
+            None => PartitionName::new("", 0),
         };
-        Some(SceneOptions { partition, layers, selected_broker, reduced_motion: self.theme.reduced_motion })
+        let layers = SceneLayer::ALL[..self.cluster.scene_layers].to_vec();
+        Some(SceneOptions { partition, layers, selected_broker: self.cluster.broker, reduced_motion })
     }
 
     /// The scene in the body of a frame, if it is shown.

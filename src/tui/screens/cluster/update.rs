@@ -32,6 +32,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) {
         return Vec::new();
     }
+
     let cluster = &mut model.cluster;
     if cluster.pane != ClusterPane::Matrix || cluster.event.is_some() {
         cluster.focus_partitions();
@@ -132,6 +133,7 @@ pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd
     if move_in_client_rows(model, to) || view.rows.total == 0 {
         return Vec::new();
     }
+
     let page = model.layout().map_or(10, |frame| usize::from(frame.body.height / 2).max(1));
     model.cluster.focus_partitions();
     model.cluster.is_chosen = true;
@@ -143,8 +145,8 @@ pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd
 /// Selects the next or the previous event of the timeline.
 pub(crate) fn select_adjacent_event(model: &mut Model, is_forward: bool) {
     let events = &model.view.timeline.events;
-    let now = model.cluster.event.and_then(|id| events.iter().position(|event| event.id == id));
-    let next = match (now, is_forward) {
+    let current = model.cluster.event.and_then(|id| events.iter().position(|event| event.id == id));
+    let next = match (current, is_forward) {
         (None, true) => return,
         (None, false) => events.len().checked_sub(1),
         (Some(position), true) => Some((position + 1).min(events.len() - 1)),
@@ -170,6 +172,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
         None => {}
     }
     let view = Arc::clone(&model.view);
+
     let Some(row) = row_at_index(&view, model.cluster.list.index).filter(|row| row.name.is_all_of_topic()) else {
         return partition::open(model);
     };
@@ -181,6 +184,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
         model.cluster.list.first = model.cluster.list.index;
         return Vec::new();
     }
+
     model.topics.list.filter.clear();
     model.topics.list.select_item(topic);
     model.topics.internal |= row.name.is_internal();
@@ -247,6 +251,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
     let (x, y) = click.at;
     let layout = ClusterLayout::new(model, &view, frame);
     let scene = model.scene(&view, frame);
+
     if scene.is_some() || layout.brokers.union(layout.controllers).contains(click.at.into()) {
         let broker = match scene {
             Some(scene) => scene.broker_at(click.at.into()),
@@ -257,12 +262,14 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
         model.cluster.focus_partitions();
         return Some(if click.is_double { press_key(model, "x") } else { changes::request_broker_forecast(model) });
     }
+
     if layout.table.contains(click.at.into()) {
         let range = layout.visible_rows(model.cluster.list.first, view.rows.total);
         let position = usize::from(y - layout.table.y);
         if position >= range.count {
             return (range.below > 0).then(|| toggle_dense_layout(model));
         }
+
         let index = range.first + position;
         model.cluster.list.select_index(index, partition_at_index(&view, index));
         model.cluster.focus_partitions();
@@ -286,12 +293,14 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     if !model.cluster.broker.is_some_and(is_known) {
         model.cluster.broker = view.brokers.first().map(|card| card.id);
     }
+
     let list = &mut model.cluster.list;
     if list.selected.is_none() && list.index == 0 {
         // Other screens need a partition.
         let partitions = (rows.first..).zip(&rows.rows).filter(|(_, row)| !row.name.is_all_of_topic());
         list.index = partitions.min_by_key(|(_, row)| row.severity).map_or(0, |(index, _)| index);
     }
+
     let is_gone = !list.is_item_pending && list.selected.is_some() && rows.selected_index.is_none();
     if is_gone && model.screen == Screen::Partition {
         // The Partition screen reports itself that the partition does not exist, and must not show another one.
@@ -305,6 +314,7 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     {
         model.keep_selection_in_view();
     }
+
     if let Some(layout) = current_layout(model).filter(|_| view.group_summaries.is_some()) {
         // Topics were collapsed or deleted.
         model.cluster.list.first = model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));

@@ -31,6 +31,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     if let Some(scene) = model.scene(view, frame) {
         return scene.draw(pen);
     }
+
     let layout = ClusterLayout::new(model, view, frame);
     let table = PartitionTable::new(model, view, &layout);
     draw_corner(pen, &layout, model, view, frame);
@@ -50,27 +51,28 @@ fn draw_corner(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &
     let x = frame.body.x + 1;
     let cells = layout.widths.before_brokers() - 1;
     let dim = theme.fg(ColorRole::Dim);
+
     let mut lines = vec![(pluralize(totals.partitions.into(), "partition"), dim)];
     for (severity, count) in [
         (PartitionSeverity::NoLeader, totals.no_leader),
         (PartitionSeverity::Stalled, totals.stalled),
         (PartitionSeverity::MissingCopy, totals.missing_copy),
     ] {
-        let mark = mark::partition_health_indicator(severity);
-        lines.extend(
-            (count > 0).then(|| (format!("{} {}", format_count(count.into()), mark.label), theme.fg(mark.role))),
-        );
+        if count > 0 {
+            let mark = mark::partition_health_indicator(severity);
+            lines.push((format!("{} {}", format_count(count.into()), mark.label), theme.fg(mark.role)));
+        }
     }
     if let Some((bytes_in, bytes_out)) = totals.bytes_in_per_s.zip(totals.bytes_out_per_s) {
-        lines.extend(
-            [("in ", bytes_in), ("out", bytes_out)]
-                .map(|(label, rate)| (format!("{label} {}/s", format_bytes(rate)), dim)),
-        );
+        lines.push((format!("in  {}/s", format_bytes(bytes_in)), dim));
+        lines.push((format!("out {}/s", format_bytes(bytes_out)), dim));
     }
+
     let last_y = layout.headings.saturating_sub(1);
     for (y, (text, style)) in (layout.brokers.y..last_y).zip(lines) {
         pen.draw_text(x, y, cells, &text, style);
     }
+
     if let hidden @ 1.. = view.brokers.len() - layout.columns.len() {
         let text = format!("+{} ›", pluralize(hidden as u64, "broker"));
         pen.draw_text(x, last_y, cells, &text, theme.bold(ColorRole::Focus));
@@ -88,8 +90,10 @@ fn draw_brokers(pen: &mut Pen<'_>, layout: &ClusterLayout, table: &PartitionTabl
     for column in &layout.columns {
         let card = &view.brokers[column.index];
         let is_selected = model.cluster.broker == Some(card.id);
+        // On a low terminal the headings are in the row of the brokers' status, where a fault matters more.
         let is_row_shared = layout.headings < layout.brokers.bottom();
         let has_heading = table.largest_lag(column) > 0 && (!is_row_shared || card.faults.is_empty());
+
         if layout.has_broker_cards() {
             let area = Rect { x: column.x, width: layout.widths.broker, ..layout.brokers };
             broker_card::draw(pen, area, view, card, is_selected);
@@ -99,6 +103,7 @@ fn draw_brokers(pen: &mut Pen<'_>, layout: &ClusterLayout, table: &PartitionTabl
                 broker_card::draw_status(pen, layout.cell(column, layout.brokers.y + 1), view, card);
             }
         }
+
         if has_heading {
             let cell = layout.cell(column, layout.headings);
             let heading = longest_fitting(&["replica lag, in records", "replica lag", "lag"], cell.width);
@@ -144,6 +149,7 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
     if let Some(pending) = model.pending_confirm.as_ref().filter(|_| frame.width == WidthBreakpoint::Narrow) {
         return draw_confirm_hint(pen, pending, x, end, y);
     }
+
     let command = if frame.width >= WidthBreakpoint::Medium { " command" } else { "" };
     let tail = [
         styled("  :", theme.bold(ColorRole::Focus)),
@@ -155,11 +161,13 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
     if let Some(pending) = &model.pending_confirm {
         return draw_confirm_hint(pen, pending, x, until, y);
     }
+
     let mut at = x;
     let filter = &model.cluster.list.filter;
     if !filter.is_empty() {
         at = pen.draw_text(at, y, 24, &format!(" /{filter} "), theme.badge_style(ColorRole::Focus)) + 2;
     }
+
     let mut hints = ScreenKeymap(keys::KEYS).hints(model);
     // The other keys have no effect in an empty cluster.
     hints.retain(|(key, _)| !model.shows_welcome_page() || ["K", "R", "n", "Space"].contains(key));

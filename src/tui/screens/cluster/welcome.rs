@@ -12,12 +12,14 @@ use ratatui::layout::Rect;
 pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     let theme = pen.theme;
     let choices = getting_started_steps(view);
-    let spread = if body.height >= 20 { 2 } else { 1 };
-    let height = 2 + 1 + spread * choices.len() as u16 + 2;
+    let row_pitch = if body.height >= 20 { 2 } else { 1 };
+    let height = 2 + 1 + row_pitch * choices.len() as u16 + 2;
     let mut y = body.y + body.height.saturating_sub(height) / 2;
     let bottom = body.bottom();
+
     draw_brokers(pen, view, body, y);
     y += 3;
+
     let name_cells = 14;
     let text_cells = choices.iter().map(|(_, _, text)| width(text)).max().unwrap_or(0);
     let cells = (5 + name_cells + 2 + text_cells).min(body.width);
@@ -30,8 +32,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
         pen.draw_text(at + 2, y, name_cells, name, theme.bold(ColorRole::Text));
         let from = x + 5 + name_cells;
         pen.draw_text(from, y, body.right().saturating_sub(from), text, theme.fg(ColorRole::Dim));
-        y += spread;
+        y += row_pitch;
     }
+
     y += 1;
     if y < bottom {
         let help = [
@@ -63,24 +66,26 @@ fn getting_started_steps(view: &ClusterView) -> Vec<(&'static str, &'static str,
 /// The brokers in a line, each over its address.
 fn draw_brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
     let theme = pen.theme;
-    let each = 22;
-    let fit = usize::from((body.width / each).max(1));
+    let broker_cells = 22;
+    let fit = usize::from((body.width / broker_cells).max(1));
     let shown = &view.brokers[..view.brokers.len().min(fit)];
-    let mut x = body.x + body.width.saturating_sub(each * shown.len() as u16) / 2;
+    let mut x = body.x + body.width.saturating_sub(broker_cells * shown.len() as u16) / 2;
+
     for (index, card) in shown.iter().enumerate() {
         let mark = mark::broker_indicator(card);
         let mut name = vec![styled(format!("{} broker {}", mark.glyph, card.id), theme.bold(mark.role))];
         if let Some(quorum) = mark::quorum_role_indicator(card.quorum) {
             name.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
         }
-        let at = pen.draw_styled(x + 2, y, each, &name);
+        let at = pen.draw_styled(x + 2, y, broker_cells, &name);
+
         if index + 1 < shown.len() {
-            let until = x + each + 1;
+            let until = x + broker_cells + 1;
             pen.draw_repeated_glyph(at + 1, y, until.saturating_sub(at + 1), "─", theme.fg(ColorRole::Line));
         }
         if view.host.world.is_none() {
-            pen.draw_text(x + 2, y + 1, each, &format!("localhost:{}", card.port), theme.fg(ColorRole::Dim));
+            pen.draw_text(x + 2, y + 1, broker_cells, &format!("localhost:{}", card.port), theme.fg(ColorRole::Dim));
         }
-        x += each;
+        x += broker_cells;
     }
 }

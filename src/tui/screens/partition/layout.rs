@@ -49,7 +49,7 @@ pub(super) struct PartitionScreenLayout {
 
 /// The heights of the truncation's steps and of the tables, at least. Beside a lesson the logs get all rows.
 fn bottom_panel_heights(has_truncation: bool, frame: ScreenLayout) -> (u16, u16) {
-    let (strip, tables) = match frame.height {
+    let (truncation, tables) = match frame.height {
         // Two rows of text below each sketch.
         _ if frame.is_lesson_view => (6, 0),
         HeightBreakpoint::Short => (5, 4),
@@ -57,7 +57,7 @@ fn bottom_panel_heights(has_truncation: bool, frame: ScreenLayout) -> (u16, u16)
         HeightBreakpoint::Tall => (8, 6),
     };
     let has_tables = frame.body.height >= MIN_ROWS;
-    (if has_truncation { strip } else { 0 }, if has_tables { tables } else { 0 })
+    (if has_truncation { truncation } else { 0 }, if has_tables { tables } else { 0 })
 }
 
 /// The width of the replicas' names.
@@ -79,47 +79,36 @@ pub(super) fn layout(
 ) -> PartitionScreenLayout {
     let body = frame.body;
     let is_short = frame.height == HeightBreakpoint::Short;
-    let at_right = match frame.width {
+    let log_end_cells = match frame.width {
         WidthBreakpoint::Narrow => 0,
         WidthBreakpoint::Medium => 20,
         WidthBreakpoint::Full => 23,
         WidthBreakpoint::Wide => 26,
     };
+
     let title = body.y;
     let ruler = if frame.height == HeightBreakpoint::Tall { body.y + 2 } else { body.y + 1 };
     let marks = (!is_short).then_some(ruler + 1);
     let top = marks.unwrap_or(ruler) + 1;
+
     let gap = u16::from(!is_short || frame.is_lesson_view);
     let has_truncation = has_truncation && body.height >= MIN_ROWS;
-    let (strip_height, least_tables) = bottom_panel_heights(has_truncation, frame);
+    let (truncation_height, least_tables) = bottom_panel_heights(has_truncation, frame);
     // Below the replicas: the names of the lines, the steps and the tables, each after a gap.
-    let below = 1 + strip_height + gap * u16::from(has_truncation) + least_tables + gap * u16::from(least_tables > 0);
+    let below =
+        1 + truncation_height + gap * u16::from(has_truncation) + least_tables + gap * u16::from(least_tables > 0);
     let available = body.bottom().saturating_sub(top + below).max(2);
-    let count = u16::try_from(replicas.max(1)).unwrap_or(u16::MAX);
-    let tallest = match frame.height {
-        _ if frame.is_lesson_view => 5,
-        HeightBreakpoint::Short => 2,
-        HeightBreakpoint::Middle => 3,
-        HeightBreakpoint::Tall => 4,
-    };
-    // Without gaps rather than with one row for each replica, which has no room for its state.
-    let shapes = (2..=tallest).rev().map(|height| (height, gap)).chain((1..=tallest).rev().map(|height| (height, 0)));
-    let fits = |(height, gap): &(u16, u16)| count.saturating_mul(height + gap) <= available + gap;
-    let (height, between) = shapes.into_iter().find(fits).unwrap_or((1, 0));
-    let in_view = usize::from(((available + between) / (height + between)).max(1)).min(replicas.max(1));
-    let first = (selected + 1).saturating_sub(in_view).min(replicas.saturating_sub(in_view));
-    let tracks: Vec<ReplicaRowSpan> = (first..replicas.min(first + in_view))
-        .zip(0_u16..)
-        .map(|(index, row)| ReplicaRowSpan { index, y: top + row * (height + between), height })
-        .collect();
+    let tracks = place_replicas(frame, Rect { y: top, height: available, ..body }, gap, replicas, selected);
+
     let watermark_row = tracks.last().map_or(top, |track| track.y + track.height);
-    let strip_y = watermark_row + 1 + gap;
-    let truncation = Rect { x: body.x, y: strip_y, width: body.width, height: strip_height };
+    let truncation_y = watermark_row + 1 + gap;
+    let truncation = Rect { x: body.x, y: truncation_y, width: body.width, height: truncation_height };
     let tables_y = if has_truncation { truncation.bottom() + gap } else { watermark_row + 1 + gap };
     let left_over = body.bottom().saturating_sub(tables_y);
     let tables_height = if frame.is_lesson_view && left_over < MIN_TABLE_ROWS { 0 } else { left_over };
+
     let x = body.x + name_width(frame);
-    let right = body.right().saturating_sub(at_right);
+    let right = body.right().saturating_sub(log_end_cells);
     PartitionScreenLayout {
         title,
         ruler,
@@ -133,6 +122,30 @@ pub(super) fn layout(
         truncation,
         tables: Rect { x: body.x + 1, y: tables_y, width: body.width.saturating_sub(2), height: tables_height },
     }
+}
+
+/// The rows of the replicas that fit into an area, each as high as possible, with `gap` rows between them if there is room.
+fn place_replicas(frame: ScreenLayout, area: Rect, gap: u16, replicas: usize, selected: usize) -> Vec<ReplicaRowSpan> {
+    let count = u16::try_from(replicas.max(1)).unwrap_or(u16::MAX);
+    let tallest = match frame.height {
+        _ if frame.is_lesson_view => 5,
+        HeightBreakpoint::Short => 2,
+        HeightBreakpoint::Middle => 3,
+        HeightBreakpoint::Tall => 4,
+    };
+
+    // Without gaps rather than with one row for each replica, which has no room for its state.
+    let with_gaps = (2..=tallest).rev().map(|height| (height, gap));
+    let without_gaps = (1..=tallest).rev().map(|height| (height, 0));
+    let fits = |(height, gap): &(u16, u16)| count.saturating_mul(height + gap) <= area.height + gap;
+    let (height, gap) = with_gaps.chain(without_gaps).find(fits).unwrap_or((1, 0));
+
+    let visible = usize::from(((area.height + gap) / (height + gap)).max(1)).min(replicas.max(1));
+    let first = (selected + 1).saturating_sub(visible).min(replicas.saturating_sub(visible));
+    (first..replicas.min(first + visible))
+        .zip(0_u16..)
+        .map(|(index, row)| ReplicaRowSpan { index, y: area.y + row * (height + gap), height })
+        .collect()
 }
 
 /// The present layout.

@@ -8,7 +8,8 @@ use crate::numbers::{UNKNOWN, format_offset, pluralize};
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
 use crate::theme::ColorRole;
 use kafkarium_view::{
-    BrokerId, ClusterView, PartitionDetailView, PartitionWriteState, ProducerDetailView, ReplicaSyncStatus,
+    BrokerId, ClusterView, PartitionDetailView, PartitionWriteState, ProducerDetailView, ReplicaLogView,
+    ReplicaSyncStatus,
 };
 use ratatui::layout::Rect;
 
@@ -35,11 +36,12 @@ pub(super) fn draw_partition_tables(
             vec![area.width * 3 / 10, area.width / 4, area.width - area.width * 11 / 20 - 4]
         }
     };
-    let first = if widths.len() == 3 { 0 } else { usize::from(pane % PANES) };
+
+    let first = if widths.len() == usize::from(PANES) { 0 } else { usize::from(pane % PANES) };
     let mut x = area.x;
     for (index, width) in widths.into_iter().enumerate() {
         let table = Rect { x, width, ..area };
-        match (first + index) % 3 {
+        match (first + index) % usize::from(PANES) {
             0 => draw_epochs(pen, detail, table),
             1 => draw_replica_sets(pen, view, detail, table),
             _ => draw_producers(pen, detail, table),
@@ -60,19 +62,21 @@ fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     let theme = pen.theme;
     let area = draw_heading(pen, area, "Leader epochs", "start offset per replica");
     let Some(of_leader) = detail.leader_replica().or(detail.replicas.first()) else { return };
-    let mut all: Vec<i32> =
+
+    let mut epochs: Vec<i32> =
         detail.replicas.iter().flat_map(|replica| replica.epochs.iter().map(|(epoch, _)| *epoch)).collect();
-    all.sort();
-    all.dedup();
-    if all.is_empty() {
+    epochs.sort();
+    epochs.dedup();
+    if epochs.is_empty() {
         let reason = if detail.is_attached { "only brokers exchange them" } else { "no broker has reported yet" };
         pen.draw_text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
         return;
     }
+
     let column = 12.min(area.width.saturating_sub(8) / u16::try_from(detail.replicas.len()).unwrap_or(1).max(1)).max(9);
-    let fits = usize::from(area.width.saturating_sub(7) / column);
+    let visible_replicas = usize::from(area.width.saturating_sub(7) / column);
     pen.draw_text(area.x, area.y, 6, "EPOCH", theme.fg(ColorRole::Faint));
-    for (replica, index) in detail.replicas.iter().take(fits).zip(0_u16..) {
+    for (replica, index) in detail.replicas.iter().take(visible_replicas).zip(0_u16..) {
         let end = area.x + 7 + (index + 1) * column;
         pen.draw_text_right(
             area.x,
@@ -82,14 +86,16 @@ fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
             theme.fg(ColorRole::Faint),
         );
     }
+
+    // The newest epochs that fit.
     let has_note = area.height >= 6;
     let rows = usize::from(area.height.saturating_sub(1 + 2 * u16::from(has_note)));
-    let shown = &all[all.len().saturating_sub(rows)..];
+    let shown = &epochs[epochs.len().saturating_sub(rows)..];
     for (epoch, y) in shown.iter().zip(area.y + 1..) {
         pen.draw_text(area.x, y, 5, &format!("{epoch:^5}"), theme.epoch_style(*epoch));
         let leader_start = epoch_start(&of_leader.epochs, *epoch);
-        let mut differs_at = None;
-        for (replica, index) in detail.replicas.iter().take(fits).zip(0_u16..) {
+        let mut differs = false;
+        for (replica, index) in detail.replicas.iter().take(visible_replicas).zip(0_u16..) {
             let end = (area.x + 7 + (index + 1) * column).saturating_sub(1);
             let own = epoch_start(&replica.epochs, *epoch);
             let diverges = replica.diverges_at.is_some_and(|at| leader_start.or(own).is_some_and(|start| start >= at));
@@ -101,18 +107,18 @@ fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
                 None if diverges => ("missing".to_owned(), theme.bold(ColorRole::Dead)),
                 None => ("not yet".to_owned(), theme.fg(ColorRole::Faint)),
             };
-            if diverges && own != leader_start {
-                differs_at = Some(end);
-            }
+            differs |= diverges && own != leader_start;
             pen.draw_text_right(area.x + 6, end, y, &text, style);
         }
-        if differs_at.is_some() {
-            let x = area.x + 7 + column * u16::try_from(fits.min(detail.replicas.len())).unwrap_or(1);
+
+        if differs {
+            let x = area.x + 7 + column * u16::try_from(visible_replicas.min(detail.replicas.len())).unwrap_or(1);
             if x + 9 <= area.right() {
                 pen.draw_text(x, y, 9, "◂ differs", theme.fg(ColorRole::Dead));
             }
         }
     }
+
     if has_note {
         let text = "Same epoch and start = same records.";
         let y = area.y + 2 + u16::try_from(shown.len()).unwrap_or(0);
@@ -124,23 +130,58 @@ fn epoch_start(epochs: &[(i32, i64)], epoch: i32) -> Option<i64> {
     epochs.iter().find(|(known, _)| *known == epoch).map(|(_, start)| *start)
 }
 
+/// A row of the table of replica sets.
+struct ReplicaSetRow {
+    label: &'static str,
+    value: String,
+    role: ColorRole,
+    note: String,
+    note_role: ColorRole,
+}
+
+impl ReplicaSetRow {
+    fn of_brokers(label: &'static str, brokers: &[BrokerId], role: ColorRole, note: &str) -> ReplicaSetRow {
+        let value = if brokers.is_empty() { UNKNOWN.to_owned() } else { format_broker_ids(brokers) };
+        ReplicaSetRow { label, value, role, note: note.to_owned(), note_role: ColorRole::Dim }
+    }
+}
+
 /// All replicas, those in sync, and the possible leaders.
-fn draw_replica_sets(pen: &mut Pen<'_>, view: &ClusterView, detail: &PartitionDetailView, area: Rect) {
-    let theme = pen.theme;
-    let area = draw_heading(pen, area, "Replica sets", "");
+fn replica_set_rows(view: &ClusterView, detail: &PartitionDetailView) -> Vec<ReplicaSetRow> {
     let all: Vec<BrokerId> = detail.replicas.iter().map(|replica| replica.broker).collect();
-    let rejoining = detail.replicas.iter().filter(|replica| !replica.in_isr);
-    let down: Vec<BrokerId> =
-        rejoining.clone().filter(|replica| is_down(replica.role)).map(|replica| replica.broker).collect();
-    let back: Vec<_> = rejoining.filter(|replica| !is_down(replica.role)).collect();
     let preferred = all.first().map_or(String::new(), |first| format!("preferred {first}"));
-    let needs = match back.iter().map(|replica| replica.behind).max() {
+    let mut rows = vec![
+        ReplicaSetRow::of_brokers("Replicas", &all, ColorRole::Text, &preferred),
+        ReplicaSetRow::of_brokers("ISR", &detail.isr, ColorRole::Sync, ""),
+    ];
+
+    // Without racks no consumer uses the nearest replica.
+    let mut nearest: Vec<BrokerId> = detail.follower_readers.iter().map(|reader| reader.broker).collect();
+    nearest.sort();
+    nearest.dedup();
+    if !nearest.is_empty() {
+        let mut readers: Vec<&str> = detail.follower_readers.iter().map(|reader| &*reader.client).collect();
+        readers.dedup();
+        let note = format!("read by {}", readers.join(", "));
+        let row = ReplicaSetRow::of_brokers("Nearest", &nearest, ColorRole::Text, &note);
+        rows.push(ReplicaSetRow { note_role: ColorRole::Client, ..row });
+    }
+
+    let out_of_sync = detail.replicas.iter().filter(|replica| !replica.in_isr);
+    let (down, rejoining): (Vec<_>, Vec<_>) = out_of_sync.partition(|replica| is_down(replica.role));
+    let needs = match rejoining.iter().map(|replica| replica.behind).max() {
         None => "none".to_owned(),
         Some(0) => "controller decides".to_owned(),
         Some(most) => format!("needs {}", pluralize(most, "record")),
     };
-    let back: Vec<BrokerId> = back.iter().map(|replica| replica.broker).collect();
-    let (verdict, verdict_role) = match detail.writes {
+    let brokers = |replicas: &[&ReplicaLogView]| Vec::from_iter(replicas.iter().map(|replica| replica.broker));
+    rows.push(ReplicaSetRow::of_brokers("Rejoining", &brokers(&rejoining), ColorRole::Lag, &needs));
+    rows.push(ReplicaSetRow::of_brokers("Down", &brokers(&down), ColorRole::Dead, ""));
+
+    let elr_note = if detail.elr.is_empty() { "none needed" } else { "complete, may lead (KIP-966)" };
+    rows.push(ReplicaSetRow::of_brokers("ELR", &detail.elr, ColorRole::Text, elr_note));
+
+    let (note, note_role) = match detail.writes {
         _ if view.awaits_prediction() => (String::new(), ColorRole::Dim),
         PartitionWriteState::NoLeader => (format!("{} no leader", glyphs::DEAD), ColorRole::Dead),
         PartitionWriteState::NotEnoughReplicas => (format!("{} refuses acks=all", glyphs::DEAD), ColorRole::Dead),
@@ -149,46 +190,35 @@ fn draw_replica_sets(pen: &mut Pen<'_>, view: &ClusterView, detail: &PartitionDe
         PartitionWriteState::Unknown => ("needs DescribeConfigs on the topic".to_owned(), ColorRole::Dim),
         PartitionWriteState::Accepted => (format!("{} writes accepted", glyphs::DONE), ColorRole::Sync),
     };
-    let ids = |brokers: &[BrokerId]| if brokers.is_empty() { UNKNOWN.to_owned() } else { format_broker_ids(brokers) };
-    let elr_note = if detail.elr.is_empty() { "none needed" } else { "complete, may lead (KIP-966)" };
-    let mut near: Vec<BrokerId> = detail.follower_readers.iter().map(|reader| reader.broker).collect();
-    near.sort();
-    near.dedup();
-    let mut names: Vec<&str> = detail.follower_readers.iter().map(|reader| &*reader.client).collect();
-    names.dedup();
-    let near_note = if near.is_empty() { String::new() } else { format!("read by {}", names.join(", ")) };
-    let rows = [
-        ("Replicas", ids(&all), preferred, ColorRole::Text, ColorRole::Dim),
-        ("ISR", ids(&detail.isr), String::new(), ColorRole::Sync, ColorRole::Dim),
-        ("Nearest", ids(&near), near_note, ColorRole::Text, ColorRole::Client),
-        ("Rejoining", ids(&back), needs, ColorRole::Lag, ColorRole::Dim),
-        ("Down", ids(&down), String::new(), ColorRole::Dead, ColorRole::Dim),
-        ("ELR", ids(&detail.elr), elr_note.to_owned(), ColorRole::Text, ColorRole::Dim),
-        (
-            "min ISR",
-            if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() },
-            verdict,
-            ColorRole::Text,
-            verdict_role,
-        ),
-    ];
-    // Without racks no consumer uses the nearest replica.
-    let rows: Vec<_> = rows.into_iter().filter(|row| row.0 != "Nearest" || !near.is_empty()).collect();
-    let value_cells = rows.iter().map(|(_, value, ..)| width(value)).max().unwrap_or(0).max(3);
-    // If there is no room, unknown values are left out first.
-    let spare = rows.len().saturating_sub(usize::from(area.height));
-    let is_empty = |row: &&(&str, String, String, ColorRole, ColorRole)| row.1 == UNKNOWN;
-    let dropped: Vec<&str> = rows.iter().filter(is_empty).map(|row| row.0).take(spare).collect();
-    let kept = rows.iter().filter(|row| !dropped.contains(&row.0));
-    for ((label, value, note, role, note_role), y) in kept.zip(area.y..area.bottom()) {
-        pen.draw_text(area.x, y, 10, label, theme.fg(ColorRole::Dim));
-        let style = if value == UNKNOWN { theme.fg(ColorRole::Faint) } else { theme.bold(*role) };
-        let x =
-            pen.draw_text(area.x + 11, y, area.width.saturating_sub(11), value, style).max(area.x + 11 + value_cells)
-                + 2;
-        let cells = area.right().saturating_sub(x);
+    let value = if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() };
+    rows.push(ReplicaSetRow { label: "min ISR", value, role: ColorRole::Text, note, note_role });
+    rows
+}
+
+fn draw_replica_sets(pen: &mut Pen<'_>, view: &ClusterView, detail: &PartitionDetailView, area: Rect) {
+    const LABEL_CELLS: u16 = 11;
+    let theme = pen.theme;
+    let area = draw_heading(pen, area, "Replica sets", "");
+    let mut rows = replica_set_rows(view, detail);
+    let value_cells = rows.iter().map(|row| width(&row.value)).max().unwrap_or(0).max(3);
+
+    // If there is no room, rows without a value are left out first.
+    while rows.len() > usize::from(area.height)
+        && let Some(empty) = rows.iter().position(|row| row.value == UNKNOWN)
+    {
+        rows.remove(empty);
+    }
+
+    let value_x = area.x + LABEL_CELLS;
+    for (row, y) in rows.iter().zip(area.y..area.bottom()) {
+        pen.draw_text(area.x, y, LABEL_CELLS - 1, row.label, theme.fg(ColorRole::Dim));
+        let style = if row.value == UNKNOWN { theme.fg(ColorRole::Faint) } else { theme.bold(row.role) };
+        let after_value = pen.draw_text(value_x, y, area.width.saturating_sub(LABEL_CELLS), &row.value, style);
+
         // A long note ends at a word.
-        pen.draw_text(x, y, cells, wrap(note, cells).first().map_or("", String::as_str), theme.fg(*note_role));
+        let x = after_value.max(value_x + value_cells) + 2;
+        let cells = area.right().saturating_sub(x);
+        pen.draw_text(x, y, cells, wrap(&row.note, cells).first().map_or("", String::as_str), theme.fg(row.note_role));
     }
 }
 
@@ -209,10 +239,12 @@ fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
         pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
         return;
     }
+
     let heads = [("ID", 0), ("EPOCH", 9), ("LAST SEQ", 16), ("OFFSET", 26), ("TRANSACTION", 37)];
     for (head, at) in heads {
         pen.draw_text(area.x + at, area.y, area.width.saturating_sub(at), head, theme.fg(ColorRole::Faint));
     }
+
     for (producer, y) in detail.producers.iter().zip(area.y + 1..area.bottom()) {
         let known = &producer.state.summary;
         pen.draw_text(area.x, y, 9, &known.producer_id.to_string(), theme.bold(ColorRole::Text));

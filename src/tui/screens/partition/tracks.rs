@@ -40,28 +40,45 @@ const LAST_REPORTED_LABEL: &str = "as last reported";
 /// Between batches.
 const BORDER: &str = "▏";
 
+/// Consecutive offsets of a replica that have the same leader epoch.
+#[derive(Debug, Clone, Copy)]
+struct EpochSpan {
+    epoch: i32,
+    from: i64,
+    /// The offset after the last.
+    to: i64,
+}
+
 /// The visible leader epochs, in order.
 pub(super) fn epochs_in_view(detail: &PartitionDetailView, axis: &OffsetAxis) -> Vec<i32> {
-    let mut epochs = BTreeSet::new();
-    for replica in &detail.replicas {
-        epochs.extend(epoch_spans(replica, axis).into_iter().map(|(epoch, ..)| epoch));
-    }
+    let spans = detail.replicas.iter().flat_map(|replica| epoch_spans(replica, axis));
+    let epochs: BTreeSet<i32> = spans.map(|span| span.epoch).collect();
     epochs.into_iter().collect()
 }
 
-/// The visible ranges of a replica, one for each epoch and without compacted offsets: epoch, first offset, and the offset after the last.
-fn epoch_spans(replica: &ReplicaLogView, axis: &OffsetAxis) -> Vec<(i32, i64, i64)> {
-    let end = replica.log_end.unwrap_or(0).min(axis.end_offset());
-    let first = replica.log_start.max(axis.from);
-    let ends = replica.epochs.iter().skip(1).map(|(_, start)| *start).chain([i64::MAX]);
-    let spans =
-        replica.epochs.iter().zip(ends).map(|((epoch, start), until)| (*epoch, (*start).max(first), until.min(end)));
-    let mut spans: Vec<(i32, i64, i64)> = spans.filter(|(_, from, to)| from < to).collect();
-    for (gap, after) in replica.compacted_ranges() {
-        let around = |(epoch, from, to): (i32, i64, i64)| [(epoch, from, to.min(gap)), (epoch, from.max(after), to)];
-        let is_touched = |(_, from, to): &(i32, i64, i64)| *from < after && gap < *to;
-        let cut = |span| if is_touched(&span) { around(span).to_vec() } else { vec![span] };
-        spans = spans.into_iter().flat_map(cut).filter(|(_, from, to)| from < to).collect();
+/// The visible ranges of a replica, one for each epoch and without compacted offsets.
+fn epoch_spans(replica: &ReplicaLogView, axis: &OffsetAxis) -> Vec<EpochSpan> {
+    let visible_from = replica.log_start.max(axis.from);
+    let visible_to = replica.log_end.unwrap_or(0).min(axis.end_offset());
+
+    // An epoch ends where the next one starts.
+    let mut spans = Vec::new();
+    for (index, &(epoch, start)) in replica.epochs.iter().enumerate() {
+        let end = replica.epochs.get(index + 1).map_or(i64::MAX, |(_, next_start)| *next_start);
+        spans.push(EpochSpan { epoch, from: start.max(visible_from), to: end.min(visible_to) });
+    }
+    spans.retain(|span| span.from < span.to);
+
+    for (gap_from, gap_to) in replica.compacted_ranges() {
+        for span in std::mem::take(&mut spans) {
+            if span.from < gap_to && gap_from < span.to {
+                spans.push(EpochSpan { to: span.to.min(gap_from), ..span });
+                spans.push(EpochSpan { from: span.from.max(gap_to), ..span });
+            } else {
+                spans.push(span);
+            }
+        }
+        spans.retain(|span| span.from < span.to);
     }
     spans
 }
@@ -97,24 +114,28 @@ pub(super) fn draw_replica_logs(
     frame: ScreenLayout,
 ) {
     draw_offset_ruler(pen, axis, layout, frame);
+
     // Beside a lesson there is no selected replica.
     let selected = selected_replica_index(model, detail).filter(|_| !frame.is_lesson_view);
-    let frame_shown = model.partition.current_replay_step(model.now_ms);
+    let replay_step = model.partition.current_replay_step(model.now_ms);
     for track in &layout.tracks {
         let replica = &detail.replicas[track.index];
         draw_replica_name(pen, view, detail, replica, track, selected == Some(track.index), frame);
-        let dead = if view.host.attached.is_some() { LAST_REPORTED_LABEL } else { NOT_READ_LABEL };
-        draw_log(pen, replica, track, axis, dead);
+        let dead_label = if view.host.attached.is_some() { LAST_REPORTED_LABEL } else { NOT_READ_LABEL };
+        draw_log(pen, replica, track, axis, dead_label);
         draw_compacted_offsets(pen, replica, track, axis);
         draw_log_end(pen, view, detail, replica, track, layout);
         if frame.is_lesson_view && track.height > 2 {
             draw_annotations(pen, detail, replica, track, axis);
         }
     }
+
+    // The lines cover the logs, and the hatching covers the lines.
     draw_watermarks(pen, detail, axis, layout);
     for track in &layout.tracks {
-        draw_divergent_tail(pen, detail, &detail.replicas[track.index], track, axis, frame_shown);
+        draw_divergent_tail(pen, detail, &detail.replicas[track.index], track, axis, replay_step);
     }
+
     if layout.hidden > 0 {
         let text = format!("+{} more replicas  j k", layout.hidden);
         pen.draw_text(
@@ -130,11 +151,12 @@ pub(super) fn draw_replica_logs(
 fn draw_offset_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionScreenLayout, frame: ScreenLayout) {
     let theme = pen.theme;
     pen.draw_text(frame.body.x + 1, layout.ruler, 8, "OFFSET", theme.fg(ColorRole::Faint));
-    let every = axis.tick_interval();
+    let interval = axis.tick_interval();
     if let Some(y) = layout.marks {
         pen.draw_repeated_glyph(axis.x, y, axis.cells, "─", theme.fg(ColorRole::Line));
     }
-    let mut at = axis.from.div_euclid(every) * every;
+
+    let mut at = axis.from.div_euclid(interval) * interval;
     while at < axis.end_offset() {
         if let Some(column) = axis.column_of(at) {
             if let Some(y) = layout.marks {
@@ -145,7 +167,7 @@ fn draw_offset_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionScr
                 pen.draw_text(column, layout.ruler, 20, &text, theme.fg(ColorRole::Dim));
             }
         }
-        at = at.saturating_add(every);
+        at = at.saturating_add(interval);
     }
 }
 
@@ -162,6 +184,7 @@ fn draw_replica_name(
     let theme = pen.theme;
     let mark = mark::replica_indicator(replica.role);
     let card = view.brokers.iter().find(|card| card.id == replica.broker);
+
     let has_cut = replica.role != ReplicaSyncStatus::InSync && truncated_range(detail, replica).is_some();
     let is_cutting = replica.diverges_at.is_some() || has_cut;
     let is_stale_leader = replica.role != ReplicaSyncStatus::Leader
@@ -174,6 +197,7 @@ fn draw_replica_name(
         _ if is_cutting => "truncating",
         _ => mark.label,
     };
+
     let x = frame.body.x;
     let cells = name_width(frame) - 4;
     // `eligible leader` becomes `eligible` if there is no room.
@@ -183,6 +207,7 @@ fn draw_replica_name(
             pen.draw_text(x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
     }
+
     if frame.is_lesson_view && track.height >= LARGE_LETTER_CELLS && frame.width >= WidthBreakpoint::Full {
         let number = replica.broker.to_string();
         let after = x + 2 + LARGE_LETTER_CELLS * width(&number);
@@ -198,11 +223,14 @@ fn draw_replica_name(
         );
         return;
     }
+
     pen.draw_text(x + 1, track.y, 1, mark.glyph, theme.bold(mark.role));
     pen.draw_text(x + 3, track.y, cells, &format!("broker {}", replica.broker), theme.bold(mark.role));
     if track.height > 1 {
         pen.draw_text(x + 3, track.y + 1, cells, fitted(cells), theme.fg(ColorRole::Dim));
     }
+
+    // Further rows have notes.
     let is_preferred = detail.replicas.first().is_some_and(|first| first.broker == replica.broker);
     let rack = card.and_then(|card| card.rack.as_ref()).map(|rack| format!("rack {rack}"));
     let readers: Vec<&str> =
@@ -225,75 +253,88 @@ fn is_before_truncation_stage(detail: &PartitionDetailView, stage: TruncationSta
 /// The range that a replica has just truncated.
 fn truncated_range(detail: &PartitionDetailView, replica: &ReplicaLogView) -> Option<(i64, i64)> {
     let truncation = detail.truncation.as_ref()?;
-    let is_it = truncation.broker == replica.broker && truncation.stage == TruncationStage::Truncated;
-    is_it.then_some((truncation.to, truncation.from))
+    let has_truncated = truncation.broker == replica.broker && truncation.stage == TruncationStage::Truncated;
+    has_truncated.then_some((truncation.to, truncation.from))
 }
 
-/// The visible log: a colour for each leader epoch, a line and three digits for each batch. `dead`: the text for a dead broker.
-fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan, axis: &OffsetAxis, dead: &str) {
+/// The visible log: a colour for each leader epoch, a line and three digits for each batch. `dead_label` is written on a dead
+/// broker's log whose epochs are unknown.
+fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan, axis: &OffsetAxis, dead_label: &str) {
     let theme = pen.theme;
     let rows = track.y..track.y + track.height;
-    let known = epoch_spans(replica, axis);
     let end = replica.log_end.unwrap_or(0);
-    let unknown_end = if replica.epochs.is_empty() { end } else { replica.epochs[0].1.min(end) };
+
+    // Offsets before the first known epoch are grey.
+    let unknown_style = theme.badge_style(ColorRole::Faint);
+    let unknown_end = replica.epochs.first().map_or(end, |(_, start)| end.min(*start));
     for column in axis.columns_of(replica.log_start, unknown_end) {
         for y in rows.clone() {
-            pen.draw_text(column, y, 1, " ", theme.badge_style(ColorRole::Faint));
+            pen.draw_text(column, y, 1, " ", unknown_style);
         }
     }
     if replica.epochs.is_empty() && matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete) {
         let columns = axis.columns_of(replica.log_start, end);
         let available = columns.end.saturating_sub(columns.start + 1);
-        let style = theme.badge_style(ColorRole::Faint);
-        pen.draw_text(columns.start + 1, track.y + track.height / 2, available, dead, style);
+        pen.draw_text(columns.start + 1, track.y + track.height / 2, available, dead_label, unknown_style);
     }
-    for (epoch, from, to) in &known {
-        let columns = axis.columns_of(*from, *to);
+
+    let spans = epoch_spans(replica, axis);
+    for span in &spans {
+        let columns = axis.columns_of(span.from, span.to);
         let cells = columns.end.saturating_sub(columns.start);
         for y in rows.clone() {
-            pen.draw_repeated_glyph(columns.start, y, cells, " ", theme.epoch_style(*epoch));
+            pen.draw_repeated_glyph(columns.start, y, cells, " ", theme.epoch_style(span.epoch));
         }
     }
-    let heads = replica.batches.as_deref().unwrap_or_default();
-    // A batch has a border if it has at least two cells, because narrower ones would be misleading. If each record has
-    // several cells, the borders need more room.
-    let mut was_wide = true;
-    for head in heads.iter().filter(|head| head.base_offset < end) {
-        let Some(column) = axis.column_of(head.base_offset) else { continue };
-        let cells = axis.columns_of(head.base_offset, (head.last_offset + 1).min(end)).len();
+    draw_batches(pen, replica, track, axis);
+
+    // The second row names the epochs.
+    for span in spans.iter().filter(|_| track.height > 1) {
+        let columns = axis.columns_of(span.from, span.to);
+        let available = columns.end.saturating_sub(columns.start + 1);
+        let long = format!("epoch {}", span.epoch);
+        let text = if available > width(&long) { long } else { format!("e{}", span.epoch) };
+        if available >= width(&text) {
+            let style = theme.epoch_style(span.epoch).add_modifier(Modifier::BOLD);
+            pen.draw_text(columns.start + 1, track.y + 1, available, &text, style);
+        }
+    }
+}
+
+/// The border of each batch, and the last three digits of its first offset.
+fn draw_batches(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowSpan, axis: &OffsetAxis) {
+    let end = replica.log_end.unwrap_or(0);
+    let batches = replica.batches.as_deref().unwrap_or_default();
+    let mut is_previous_wide = true;
+    for batch in batches.iter().filter(|batch| batch.base_offset < end) {
+        let Some(column) = axis.column_of(batch.base_offset) else { continue };
+        let cells = axis.columns_of(batch.base_offset, (batch.last_offset + 1).min(end)).len();
+
+        // Borders between batches of less than two cells would be misleading. If each record has several cells, the borders need more room.
         let is_wide = match axis.cells_per_offset {
-            ..=1 => cells >= 2 && axis.column_of(head.last_offset) != Some(column),
+            ..=1 => cells >= 2 && axis.column_of(batch.last_offset) != Some(column),
             _ => cells >= 4,
         };
-        if !std::mem::replace(&mut was_wide, is_wide) && !is_wide {
+        let has_border = is_wide || is_previous_wide;
+        is_previous_wide = is_wide;
+        if !has_border {
             continue;
         }
-        let style = theme.epoch_style(head.leader_epoch);
-        for y in rows.clone() {
+
+        let style = pen.theme.epoch_style(batch.leader_epoch);
+        for y in track.y..track.y + track.height {
             pen.draw_text(column, y, 1, BORDER, style);
         }
         let available = u16::try_from(cells).unwrap_or(0).saturating_sub(1);
         if available >= 3 {
-            let digits = match head.base_offset {
-                ..1_000 => head.base_offset.to_string(),
+            let digits = match batch.base_offset {
+                ..1_000 => batch.base_offset.to_string(),
                 offset => format!("{:03}", offset % 1_000),
             };
             pen.draw_text(column + 1, track.y, available, &digits, style);
         }
-        if head.is_control && track.height > 2 && available >= 1 {
+        if batch.is_control && track.height > 2 && available >= 1 {
             pen.draw_text(column + 1, track.y + 2, available, "end", style);
-        }
-    }
-    if track.height > 1 {
-        for (epoch, from, to) in &known {
-            let columns = axis.columns_of(*from, *to);
-            let available = columns.end.saturating_sub(columns.start + 1);
-            let long = format!("epoch {epoch}");
-            let text = if available > width(&long) { long } else { format!("e{epoch}") };
-            if available >= width(&text) {
-                let style = theme.epoch_style(*epoch).add_modifier(Modifier::BOLD);
-                pen.draw_text(columns.start + 1, track.y + 1, available, &text, style);
-            }
         }
     }
 }
@@ -309,9 +350,10 @@ fn draw_annotations(
     let theme = pen.theme;
     let (Some(_), Some(end), None) = (detail.leader, replica.log_end, replica.diverges_at) else { return };
     if truncated_range(detail, replica).is_some() {
-        // `tail` describes the truncated records.
+        // `draw_divergent_tail` describes the truncated records.
         return;
     }
+
     let y = track.y + track.height - 1 - track.height / 5;
     let is_leader = detail.leader == Some(replica.broker);
     let texts = match is_leader {
@@ -324,9 +366,11 @@ fn draw_annotations(
         Some(high) if high > columns.start && high < columns.end => columns.start..high,
         _ => columns,
     };
-    let known = epoch_spans(replica, axis).into_iter().rev();
-    let known = known.map(|(epoch, from, to)| (epoch, up_to_line(axis.columns_of(from, to))));
-    let known: Vec<_> = known.filter(|(epoch, _)| !is_leader || *epoch == detail.leader_epoch).collect();
+
+    // The newest range that has room for a text gets it. A leader has written only the records of its own epoch.
+    let spans = epoch_spans(replica, axis).into_iter().rev();
+    let spans = spans.filter(|span| !is_leader || span.epoch == detail.leader_epoch);
+    let known: Vec<_> = spans.map(|span| (span.epoch, up_to_line(axis.columns_of(span.from, span.to)))).collect();
     let fitting = texts.iter().find_map(|text| {
         let (epoch, columns) = known.iter().find(|(_, columns)| columns.len() > usize::from(width(text)))?;
         Some((text, *epoch, columns.start + 1))
@@ -334,10 +378,12 @@ fn draw_annotations(
     if let Some((text, epoch, x)) = fitting {
         pen.draw_text(x, y, width(text), text, theme.epoch_style(epoch));
     }
+
     if detail.log_end() == Some(0) && is_leader {
         pen.draw_text(axis.x + 2, y, axis.cells, "no records yet", theme.fg(ColorRole::Dim));
         return;
     }
+
     let is_behind = detail.replicas.iter().any(|other| other.log_end.is_some_and(|other| other > end));
     let Some(column) = axis.column_of(end).filter(|_| is_behind) else { return };
     let cells = width(NOTHING_HERE_LABEL);
@@ -358,28 +404,53 @@ fn first_unreplicated_offset(detail: &PartitionDetailView, replica: &ReplicaLogV
     ends?.into_iter().max().filter(|from| is_dead && replica.log_end > Some(*from))
 }
 
-/// Records that will be truncated, were just truncated, or are out of reach: hatched, with their number.
+/// The end of a log that is hatched.
+struct HatchedRange {
+    from: i64,
+    /// The offset after the last.
+    to: i64,
+    /// What follows the number of its records.
+    word: &'static str,
+}
+
+/// The records of a replica that will be truncated, were just truncated, or are only on a dead broker. During a replay, those of its step.
+fn hatched_range(
+    detail: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    replay_step: Option<u8>,
+) -> Option<HatchedRange> {
+    if let Some(step) = replay_step {
+        let truncation = detail.truncation.as_ref().filter(|truncation| truncation.broker == replica.broker)?;
+        let word = match step {
+            1 => "extra",
+            2 => "asked for",
+            3 => "cut",
+            _ => return None,
+        };
+        return Some(HatchedRange { from: truncation.to, to: truncation.from, word });
+    }
+
+    if let Some((from, to)) = replica.diverges_at.zip(replica.log_end) {
+        return Some(HatchedRange { from, to, word: "to cut" });
+    }
+    if let Some((from, to)) = truncated_range(detail, replica) {
+        return Some(HatchedRange { from, to, word: "cut" });
+    }
+    let from = first_unreplicated_offset(detail, replica)?;
+    Some(HatchedRange { from, to: replica.log_end?, word: ONLY_HERE_LABEL })
+}
+
+/// Draws the [`hatched_range`] of a replica, with the number of its records.
 fn draw_divergent_tail(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
     replica: &ReplicaLogView,
     track: &ReplicaRowSpan,
     axis: &OffsetAxis,
-    shown: Option<u8>,
+    replay_step: Option<u8>,
 ) {
     let theme = pen.theme;
-    let now = replica.diverges_at.and_then(|at| Some((at, replica.log_end?, "to cut")));
-    let done = truncated_range(detail, replica).map(|(to, from)| (to, from, "cut"));
-    let alone =
-        first_unreplicated_offset(detail, replica).and_then(|from| Some((from, replica.log_end?, ONLY_HERE_LABEL)));
-    let replayed = detail.truncation.as_ref().filter(|cut| shown.is_some() && cut.broker == replica.broker);
-    let replayed = replayed.and_then(|cut| match shown? {
-        1 => Some((cut.to, cut.from, "extra")),
-        2 => Some((cut.to, cut.from, "asked for")),
-        3 => Some((cut.to, cut.from, "cut")),
-        _ => None,
-    });
-    let Some((from, to, word)) = (if shown.is_some() { replayed } else { now.or(done).or(alone) }) else { return };
+    let Some(HatchedRange { from, to, word }) = hatched_range(detail, replica, replay_step) else { return };
     let mut columns = axis.columns_of(from, to);
     if word == ONLY_HERE_LABEL && detail.high_watermark.and_then(|high| axis.column_of(high)) == Some(columns.start) {
         // The line of the high watermark passes all replicas.
@@ -389,6 +460,7 @@ fn draw_divergent_tail(
     if cells == 0 {
         return;
     }
+
     // Records that were fetched since are drawn normally, and only the last row shows the truncation.
     let has_regrown =
         word != ONLY_HERE_LABEL && replica.diverges_at.is_none() && replica.log_end.is_some_and(|end| end > from);
@@ -403,6 +475,7 @@ fn draw_divergent_tail(
             pen.draw_text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
         }
     }
+
     let chip = format!(" {} {word} ", format_offset(to - from));
     let middle = track.y + track.height.saturating_sub(2).max(u16::from(track.height > 1));
     let y = middle.max(top);
@@ -422,7 +495,8 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
     let top = layout.marks.unwrap_or(layout.ruler + 1);
     let high_watermark = detail.high_watermark;
     let stable = detail.last_stable_offset.filter(|stable| high_watermark.is_some_and(|high| *stable < high));
-    let drawn = |pen: &mut Pen<'_>, at: Option<i64>, glyph: &str| {
+
+    let draw_line = |pen: &mut Pen<'_>, at: Option<i64>, glyph: &str| {
         let column = at.and_then(|at| axis.column_of(at))?;
         for y in top..layout.watermark_row {
             let style = theme.bold(ColorRole::Text);
@@ -430,29 +504,26 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
         }
         Some(column)
     };
-    let stable_at = drawn(pen, stable, LSO);
-    let high_at = drawn(pen, high_watermark, glyphs::BAR);
+    let stable_at = draw_line(pen, stable, LSO);
+    let high_at = draw_line(pen, high_watermark, glyphs::BAR);
+
+    // The label of the high watermark is at the right of its line if it fits there.
     let y = layout.watermark_row;
-    let mut end = axis.end_column();
+    let mut free_until = axis.end_column();
     if let (Some(high), Some(column)) = (high_watermark, high_at) {
         let label = format!(" HW {}", format_offset(high));
         pen.draw_text(column, y, 1, glyphs::BAR, theme.bold(ColorRole::Text));
         let available = pen.buffer.area.right().saturating_sub(column + 1);
         if width(&label) <= available {
             pen.draw_text(column + 1, y, available, &label, theme.bold(ColorRole::Text));
-            end = column;
+            free_until = column;
         } else {
-            end = pen
-                .draw_text_right(
-                    axis.x,
-                    column,
-                    y,
-                    &format!("HW {} ", format_offset(high)),
-                    theme.bold(ColorRole::Text),
-                )
-                .saturating_sub(1);
+            let label = format!("HW {} ", format_offset(high));
+            free_until = pen.draw_text_right(axis.x, column, y, &label, theme.bold(ColorRole::Text)).saturating_sub(1);
         }
     }
+
+    // The label of the last stable offset is at the left of its line, with the longest explanation that fits.
     let (Some(stable), Some(column)) = (stable, stable_at) else { return };
     let owner = detail.producers.iter().find(|producer| producer.state.summary.transaction_start_offset().is_some());
     let owner = owner.map(|producer| match &producer.transactional_id {
@@ -473,9 +544,9 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
             styled("┘", theme.fg(ColorRole::Text)),
         ];
         let cells = styled_width(&pieces);
-        if column + 1 >= axis.x + cells && column < end {
+        if column + 1 >= axis.x + cells && column < free_until {
             pen.draw_styled(column + 1 - cells, y, cells, &pieces);
-            pen.draw_repeated_glyph(column + 1, y, end.saturating_sub(column + 1), "─", line);
+            pen.draw_repeated_glyph(column + 1, y, free_until.saturating_sub(column + 1), "─", line);
             return;
         }
     }
@@ -496,6 +567,7 @@ fn draw_log_end(
     if cells < 8 {
         return;
     }
+
     let end = replica.log_end.map_or(UNKNOWN.to_owned(), format_offset);
     let mut first = vec![styled("LEO ", theme.fg(ColorRole::Dim)), styled(end, theme.bold(ColorRole::Text))];
     if let Some(at) = replica.diverges_at {
@@ -508,6 +580,7 @@ fn draw_log_end(
     if track.height < 2 {
         return;
     }
+
     let (role, text) = match replica.role {
         ReplicaSyncStatus::Leader if view.awaits_prediction() => (ColorRole::Lead, "leader".to_owned()),
         ReplicaSyncStatus::Leader => match detail.writes {
@@ -527,6 +600,7 @@ fn draw_log_end(
         _ => (ColorRole::Lag, format!("lag {}", format_lag(replica.behind))),
     };
     pen.draw_text(x, track.y + 1, cells, &text, theme.fg(role));
+
     if track.height > 2 && replica.log_start > 0 {
         pen.draw_text(
             x,

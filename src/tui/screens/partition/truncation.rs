@@ -30,18 +30,19 @@ pub(super) fn draw_truncation_steps(
     area: Rect,
     frame: ScreenLayout,
 ) {
-    let lit = replayed.unwrap_or(step_number(truncation.stage));
+    let highlighted = replayed.unwrap_or(step_number(truncation.stage));
     // A narrow terminal shows the present step and the one before it.
     let shown: Vec<u8> = if frame.width == WidthBreakpoint::Narrow {
-        vec![lit.clamp(2, 4) - 1, lit.clamp(2, 4)]
+        vec![highlighted.clamp(2, 4) - 1, highlighted.clamp(2, 4)]
     } else {
         vec![1, 2, 3, 4]
     };
+
     let count = u16::try_from(shown.len()).unwrap_or(1);
-    let each = area.width.saturating_sub(2) / count;
-    for (frame, index) in shown.into_iter().zip(0_u16..) {
-        let outside = Rect { x: area.x + 1 + index * each, width: each.saturating_sub(1), ..area };
-        draw_step(pen, detail, truncation, frame, frame == lit, outside);
+    let step_width = area.width.saturating_sub(2) / count;
+    for (step, index) in shown.into_iter().zip(0_u16..) {
+        let outside = Rect { x: area.x + 1 + index * step_width, width: step_width.saturating_sub(1), ..area };
+        draw_step(pen, detail, truncation, step, step == highlighted, outside);
     }
 }
 
@@ -83,13 +84,15 @@ fn draw_step(
     area: Rect,
 ) {
     let theme = pen.theme;
-    let (border, head) = if is_current {
+    let (border, title_style) = if is_current {
         (theme.fg(ColorRole::Lag), theme.badge_style(ColorRole::Lag))
     } else {
         (theme.fg(ColorRole::Line), theme.fg(ColorRole::Dim))
     };
-    let inside = pen.draw_border(area, border, false, &[styled(step_title(step, truncation), head)], &[]);
+    let inside = pen.draw_border(area, border, false, &[styled(step_title(step, truncation), title_style)], &[]);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
+
+    // Each bar starts with the records that both logs have.
     let is_spacious = inside.height >= 6;
     let y = inside.y + u16::from(is_spacious);
     let bar = Rect { x: inside.x + 4, y, width: inside.width.saturating_sub(4), height: 1 };
@@ -97,10 +100,14 @@ fn draw_step(
     let extra = bar.width * 2 / 7;
     let old = theme.epoch_style(truncation.epoch.unwrap_or(truncation.leader_epoch - 1));
     let new = theme.epoch_style(truncation.leader_epoch);
+
+    // The leader's log.
     let leader = truncation.leader.or(detail.leader).map_or("–".to_owned(), |leader| leader.to_string());
     pen.draw_text(inside.x, y, 4, &format!("{} {leader}", glyphs::LEADER), theme.fg(ColorRole::Lead));
     pen.draw_repeated_glyph(bar.x, y, shared, " ", old);
     pen.draw_repeated_glyph(bar.x + shared, y, bar.width - shared, " ", new);
+
+    // The follower's log, as this step leaves it.
     let y = y + 1;
     let (glyph, role) = if step == 4 { (glyphs::ALIVE, ColorRole::Sync) } else { (glyphs::STARTING, ColorRole::Lag) };
     pen.draw_text(inside.x, y, 4, &format!("{glyph} {}", truncation.broker), theme.fg(role));
@@ -118,7 +125,8 @@ fn draw_step(
         }
         _ => _ = pen.draw_repeated_glyph(x, y, bar.width - shared, " ", new),
     }
-    let from = y + 1 + u16::from(is_spacious);
+
+    let text_y = y + 1 + u16::from(is_spacious);
     let style = theme.fg(if is_current { ColorRole::Text } else { ColorRole::Dim });
-    pen.draw_paragraph(inside, from, &step_text(step, truncation), style);
+    pen.draw_paragraph(inside, text_y, &step_text(step, truncation), style);
 }

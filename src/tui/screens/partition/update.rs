@@ -5,6 +5,7 @@
 
 use super::layout::{current_layout, selected_replica_index};
 use super::state::PartitionScreen;
+use super::tables::PANES;
 use super::view::{self, PartitionClickTarget};
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
@@ -29,12 +30,9 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         SelectionMove::Up | SelectionMove::Down => return move_replica_selection(model, to),
         SelectionMove::PageUp | SelectionMove::PageDown => scroll_offset_axis(model, to == SelectionMove::PageDown, 2),
         SelectionMove::First => {
-            let starts = model
-                .view
-                .partition_detail
-                .as_ref()
-                .map(|detail| detail.replicas.iter().map(|replica| replica.log_start).min());
-            go_to_offset(model, starts.flatten().unwrap_or(0));
+            let replicas = model.view.partition_detail.iter().flat_map(|detail| &detail.replicas);
+            let log_start = replicas.map(|replica| replica.log_start).min().unwrap_or(0);
+            go_to_offset(model, log_start);
         }
         SelectionMove::Last => follow_log_end(model),
     }
@@ -58,7 +56,7 @@ pub(super) fn open_partition_filter(model: &mut Model) -> Vec<Cmd> {
 
 /// Shows another table first, `by` further.
 pub(super) fn cycle_tables(model: &mut Model, by: u8) -> Vec<Cmd> {
-    model.partition.pane = (model.partition.pane + by) % 3;
+    model.partition.pane = (model.partition.pane + by) % PANES;
     Vec::new()
 }
 
@@ -118,11 +116,12 @@ fn select_adjacent_partition(model: &mut Model, is_next: bool) {
 }
 
 fn move_replica_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let snapshot = Arc::clone(&model.view);
-    let Some(detail) = snapshot.partition_detail.as_deref().filter(|detail| !detail.replicas.is_empty()) else {
+    let view = Arc::clone(&model.view);
+    let Some(detail) = view.partition_detail.as_deref().filter(|detail| !detail.replicas.is_empty()) else {
         return Vec::new();
     };
-    let next = selected_replica_index(model, detail).map_or(0, |now| to.target_index(now, detail.replicas.len(), 1));
+    let next =
+        selected_replica_index(model, detail).map_or(0, |index| to.target_index(index, detail.replicas.len(), 1));
     model.cluster.broker = Some(detail.replicas[next].broker);
     changes::request_broker_forecast(model)
 }
@@ -137,13 +136,16 @@ fn go_to_offset(model: &mut Model, offset: i64) {
     update_axis(model);
 }
 
-/// Moves the axis by a part of its length.
-fn scroll_offset_axis(model: &mut Model, is_forward: bool, part: u64) {
-    let each = if model.partition.shows_single_records { SINGLE_CELLS } else { 1 };
-    let length = model.partition.per_cell.max(1).saturating_mul(u64::from((model.partition.cells / each).max(4)));
-    let by = i64::try_from(length / part).unwrap_or(i64::MAX / 4).max(1);
+/// Moves the axis by its length divided by `divisor`.
+fn scroll_offset_axis(model: &mut Model, is_forward: bool, divisor: u64) {
+    let cells_per_record = if model.partition.shows_single_records { SINGLE_CELLS } else { 1 };
+    let length =
+        model.partition.per_cell.max(1).saturating_mul(u64::from((model.partition.cells / cells_per_record).max(4)));
+    let by = i64::try_from(length / divisor).unwrap_or(i64::MAX / 4).max(1);
+
     let from = model.partition.from;
     let to = if is_forward { from.saturating_add(by) } else { from.saturating_sub(by).max(0) };
+
     let end = model.view.partition_detail.as_deref().map_or(0, offset_axis::max_log_end);
     let axis_end = to.saturating_add(i64::try_from(length).unwrap_or(i64::MAX / 4));
     if is_forward && axis_end > end { follow_log_end(model) } else { go_to_offset(model, to) }
@@ -152,26 +154,27 @@ fn scroll_offset_axis(model: &mut Model, is_forward: bool, part: u64) {
 /// Zooms: single records first, then more and more offsets per cell, then the automatic scale.
 pub(super) fn cycle_zoom(model: &mut Model) -> Vec<Cmd> {
     let cells = u64::from(model.partition.cells.max(4));
-    let all = model.view.partition_detail.as_deref().map_or(0, offset_axis::max_log_end);
-    let most = (u64::try_from(all).unwrap_or(0) / cells).max(1) * 4;
-    let now = model.partition.zoom;
-    let was_single = std::mem::replace(&mut model.partition.shows_single_records, now.is_none());
-    model.partition.zoom = match now {
+    let log_end = model.view.partition_detail.as_deref().map_or(0, offset_axis::max_log_end);
+    let per_cell_max = (u64::try_from(log_end).unwrap_or(0) / cells).max(1) * 4;
+
+    let zoom = model.partition.zoom;
+    let was_single = std::mem::replace(&mut model.partition.shows_single_records, zoom.is_none());
+    model.partition.zoom = match zoom {
         None => Some(1),
         Some(_) if was_single => Some(1),
-        Some(step) => offset_axis::zoom_out(step, most),
+        Some(step) => offset_axis::zoom_out(step, per_cell_max),
     };
     update_axis(model);
     Vec::new()
 }
 
 fn step_zoom(model: &mut Model, is_closer: bool) {
-    let now = model.partition.per_cell.max(1);
-    let was_single = std::mem::replace(&mut model.partition.shows_single_records, is_closer && now == 1);
+    let per_cell = model.partition.per_cell.max(1);
+    let was_single = std::mem::replace(&mut model.partition.shows_single_records, is_closer && per_cell == 1);
     model.partition.zoom = match is_closer {
-        true => Some(offset_axis::zoom_in(now)),
+        true => Some(offset_axis::zoom_in(per_cell)),
         false if was_single => Some(1),
-        false => offset_axis::zoom_out(now, u64::MAX).or(Some(now)),
+        false => offset_axis::zoom_out(per_cell, u64::MAX).or(Some(per_cell)),
     };
     update_axis(model);
 }
@@ -193,11 +196,12 @@ pub(crate) fn on_view(model: &mut Model) -> Vec<Cmd> {
 
 /// Computes the start of the axis and the offsets per cell.
 pub(crate) fn update_axis(model: &mut Model) {
-    let snapshot = Arc::clone(&model.view);
-    let (Some(detail), Some(frame)) = (snapshot.partition_detail.as_deref(), model.displayed_layout()) else { return };
+    let view = Arc::clone(&model.view);
+    let (Some(detail), Some(frame)) = (view.partition_detail.as_deref(), model.displayed_layout()) else { return };
     if model.cluster.list.selected.as_ref() != Some(&detail.name) {
         return;
     }
+
     let cells = current_layout(model, detail, frame).cells;
     model.partition.cells = cells;
     model.partition.per_cell = match model.partition.zoom {
@@ -206,12 +210,14 @@ pub(crate) fn update_axis(model: &mut Model) {
         None if frame.is_lesson_view && offset_axis::is_short_log(detail, cells) => 1,
         None => offset_axis::auto_offsets_per_cell(detail, cells, model.partition.per_cell),
     };
+
     let is_automatic = model.partition.zoom.is_none() && model.partition.pinned.is_none();
     model.partition.cells_per_offset = match model.partition.shows_single_records {
         true => SINGLE_CELLS,
         false if is_automatic => offset_axis::auto_cells_per_offset(detail, cells, model.partition.per_cell),
         false => 1,
     };
+
     let in_view = if model.partition.shows_single_records { cells / SINGLE_CELLS } else { cells };
     model.partition.from = match model.partition.pinned {
         Some(from) => from,
@@ -231,9 +237,9 @@ pub(super) fn on_wheel(model: &mut Model, _: ScreenLayout, wheel: MouseWheel) ->
 
 /// Handles a click.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    let snapshot = Arc::clone(&model.view);
-    let detail = snapshot.partition_detail.as_deref()?;
-    match view::hit_test(model, detail, frame, click.at) {
+    let view = Arc::clone(&model.view);
+    let detail = view.partition_detail.as_deref()?;
+    match view::hit_test(model, detail, frame, click.at.into()) {
         PartitionClickTarget::Replica(broker) => {
             model.cluster.broker = Some(broker);
             return Some(match click.is_double {

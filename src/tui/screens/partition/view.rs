@@ -20,11 +20,11 @@ use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::screens::confirm_hint::draw_confirm_hint;
-use crate::theme::ColorRole;
+use crate::theme::{ColorRole, Theme};
 use crate::widgets::hints::KeyHintRow;
 use crate::widgets::offset_axis::OffsetAxis;
 use kafkarium_view::{BrokerId, ClusterView, PartitionDetailView, ViewTimeMode};
-use ratatui::layout::Rect;
+use ratatui::layout::{Position, Rect};
 
 /// The target of a click.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,9 +46,12 @@ pub(super) fn hit_test(
     model: &Model,
     detail: &PartitionDetailView,
     frame: ScreenLayout,
-    (x, y): (u16, u16),
+    at: Position,
 ) -> PartitionClickTarget {
+    let Position { x, y } = at;
     let layout = current_layout(model, detail, frame);
+
+    // An arrow and its blanks are three cells at each side of the name.
     let name_end = frame.body.x + 3 + width(&detail.name.to_string());
     if y == layout.title {
         return match x {
@@ -57,14 +60,18 @@ pub(super) fn hit_test(
             _ => PartitionClickTarget::Nothing,
         };
     }
+
     if let Some(track) = layout.tracks.iter().find(|track| (track.y..track.y + track.height).contains(&y)) {
         return PartitionClickTarget::Replica(detail.replicas[track.index].broker);
     }
+
     let within = |area: Rect| (area.y..area.bottom()).contains(&y);
-    match () {
-        () if within(layout.truncation) => PartitionClickTarget::Truncation,
-        () if within(layout.tables) => PartitionClickTarget::Tables,
-        () => PartitionClickTarget::Nothing,
+    if within(layout.truncation) {
+        PartitionClickTarget::Truncation
+    } else if within(layout.tables) {
+        PartitionClickTarget::Tables
+    } else {
+        PartitionClickTarget::Nothing
     }
 }
 
@@ -77,6 +84,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let layout = current_layout(model, detail, frame);
     let PartitionScreen { from, per_cell, cells_per_offset, .. } = model.partition;
     let axis = OffsetAxis { x: layout.x, cells: layout.cells, from, per_cell, cells_per_offset };
+
     draw_summary(pen, detail, &axis, &layout, frame, is_log_unrecorded(view, detail));
     tracks::draw_replica_logs(pen, model, view, detail, &axis, &layout, frame);
     if let Some(truncation) = detail.truncation.as_ref().filter(|_| layout.truncation.height > 0) {
@@ -119,21 +127,43 @@ fn draw_summary(
     axis: &OffsetAxis,
     layout: &PartitionScreenLayout,
     frame: ScreenLayout,
-    is_unknown: bool,
+    is_unrecorded: bool,
 ) {
     let theme = pen.theme;
+    let x = frame.body.x + 1;
+    let end = frame.body.right().saturating_sub(1);
+    let free_from = pen.draw_styled(x, layout.title, end.saturating_sub(x), &summary_pieces(theme, detail, frame)) + 2;
+
+    let notes =
+        ["batches were not in view at this moment: not recorded", "not in view then: not recorded", "not recorded"];
+    if is_unrecorded && let Some(note) = notes.into_iter().find(|note| free_from + width(note) <= end) {
+        pen.draw_text_right(free_from, end, layout.title, note, theme.fg(ColorRole::Lag));
+        return;
+    }
+
+    let mut legend = legend_pieces(theme, detail, axis);
+    while !legend.is_empty() && free_from + styled_width(&legend) > end {
+        legend.drain(..legend.len().min(2));
+    }
+    pen.draw_styled_right(free_from, end, layout.title, &legend);
+}
+
+/// The name, leader, epoch, ISR and high watermark of a partition.
+fn summary_pieces(theme: &Theme, detail: &PartitionDetailView, frame: ScreenLayout) -> Vec<StyledText<'static>> {
     let dim = theme.fg(ColorRole::Dim);
     let strong = theme.bold(ColorRole::Text);
     let is_narrow = frame.width == WidthBreakpoint::Narrow;
     let gap = if is_narrow { "  " } else { "   " };
-    let arrow = |there: bool| theme.bold(if there { ColorRole::Focus } else { ColorRole::Line });
+
+    let arrow = |exists: bool| theme.bold(if exists { ColorRole::Focus } else { ColorRole::Line });
     let name = detail.name.to_string();
-    let mut pieces: Vec<StyledText<'_>> = vec![
+    let mut pieces = vec![
         styled("‹ ", arrow(detail.previous.is_some())),
         styled(truncate_middle(&name, frame.body.width / 3).into_owned(), strong),
         styled(" ›", arrow(detail.next.is_some())),
         styled(gap, dim),
     ];
+
     match detail.leader {
         Some(leader) => {
             pieces.push(styled(if is_narrow { "◆ " } else { "◆ leader " }, theme.fg(ColorRole::Lead)));
@@ -141,48 +171,40 @@ fn draw_summary(
         }
         None => pieces.push(styled(format!("{} no leader", glyphs::DEAD), theme.bold(ColorRole::Dead))),
     }
-    let is_below = detail.isr.len() < detail.min_isr as usize;
-    let isr = if is_below { theme.bold(ColorRole::Dead) } else { strong };
+
+    let is_below_min_isr = detail.isr.len() < detail.min_isr as usize;
+    let isr_style = if is_below_min_isr { theme.bold(ColorRole::Dead) } else { strong };
     let format_or_unknown = |value: Option<i64>| value.map_or(UNKNOWN.to_owned(), format_offset);
     pieces.extend([
         styled(format!("{gap}epoch "), dim),
         styled(detail.leader_epoch.to_string(), strong),
         styled(format!("{gap}ISR "), dim),
-        styled(format_broker_ids(&detail.isr), isr),
+        styled(format_broker_ids(&detail.isr), isr_style),
     ]);
     if !is_narrow {
-        let least = if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() };
-        pieces.extend([styled(format!("{gap}min ISR "), dim), styled(least, strong)]);
+        let min_isr = if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() };
+        pieces.extend([styled(format!("{gap}min ISR "), dim), styled(min_isr, strong)]);
     }
+
     pieces.extend([styled(format!("{gap}HW "), dim), styled(format_or_unknown(detail.high_watermark), strong)]);
     match (detail.stalled_since_ms, detail.records_per_s) {
         (Some(_), _) => pieces.push(styled(format!(" {} stalled", glyphs::HALTED), theme.fg(ColorRole::Lag))),
         (None, Some(rate)) => pieces.push(styled(format!(" +{}/s", format_count(rate)), dim)),
         (None, None) => {}
     }
-    let x = frame.body.x + 1;
-    let end = frame.body.right().saturating_sub(1);
-    let after = pen.draw_styled(x, layout.title, end.saturating_sub(x), &pieces);
-    if is_unknown {
-        let role = theme.fg(ColorRole::Lag);
-        for text in
-            ["batches were not in view at this moment: not recorded", "not in view then: not recorded", "not recorded"]
-        {
-            if after + 2 + width(text) <= end {
-                pen.draw_text_right(after + 2, end, layout.title, text, role);
-                return;
-            }
-        }
-    }
+    pieces
+}
+
+/// The colours of the newest epochs, the hatching and the scale, in pairs of pieces, the least important first.
+fn legend_pieces(theme: &Theme, detail: &PartitionDetailView, axis: &OffsetAxis) -> Vec<StyledText<'static>> {
+    let dim = theme.fg(ColorRole::Dim);
     let scale = match axis.cells_per_offset {
         ..=1 => format!("1 cell = {}", pluralize(axis.per_cell.max(1), "record")),
         wide => format!("1 record = {wide} cells"),
     };
-    let mut legend: Vec<StyledText<'_>> = Vec::new();
-    let mut epochs: Vec<i32> = tracks::epochs_in_view(detail, axis);
-    epochs.reverse();
-    epochs.truncate(3);
-    for epoch in epochs {
+
+    let mut legend = Vec::new();
+    for epoch in tracks::epochs_in_view(detail, axis).into_iter().rev().take(3) {
         legend.push(styled("  ", theme.epoch_style(epoch)));
         legend.push(styled(format!(" epoch {epoch}   "), dim));
     }
@@ -191,17 +213,14 @@ fn draw_summary(
         legend.push(styled(" will be removed   ", dim));
     }
     legend.push(styled(scale, theme.fg(ColorRole::Text)));
-    while !legend.is_empty() && after + 2 + styled_width(&legend) > end {
-        legend.drain(..legend.len().min(2));
-    }
-    pen.draw_styled_right(after + 2, end, layout.title, &legend);
+    legend
 }
 
 /// The hint row of this screen.
 pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
     let row = KeyHintRow::draw_global_keys(pen, frame);
     match &model.pending_confirm {
-        Some(armed) => draw_confirm_hint(pen, armed, row.x, row.until, row.y),
+        Some(pending) => draw_confirm_hint(pen, pending, row.x, row.until, row.y),
         None => row.draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model)),
     }
 }
