@@ -1,15 +1,40 @@
 //! The active faults in the observer: their badges, the events that last as long as they do, and the state of links.
 
-use super::{HostEventDescription, NetworkLinkReport, Observer};
+use super::timeline::{HostEventDescription, ObservedTimeline};
+use crate::meter::RateMeter;
 use kafkarium_engine::observe::CausalEventId;
-use kafkarium_faults::{ActiveFault, FaultCategory, FaultId, Link, LinkFaultTable};
+use kafkarium_faults::{ActiveFault, FaultCategory, FaultId, Link, LinkFaultTable, LinkFaults};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{FaultBadge, TimelineEventKind};
+use kafkarium_view::{FaultBadge, LinkTraffic, TimelineEventKind};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The present state of a link, as its host reports it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NetworkLinkReport {
+    /// Sender and receiver.
+    pub link: Link,
+    /// The faults that are set on it.
+    pub faults: LinkFaults,
+    /// How many messages it holds.
+    pub held: usize,
+    /// Messages that were lost on it since it was last healthy.
+    pub lost: u64,
+    /// Messages and bytes that were sent on it so far; `None` if they are not counted.
+    pub passed: Option<(u64, u64)>,
+}
+
+/// The last report of a link, and its rates.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct ObservedLink {
+    report: NetworkLinkReport,
+    messages: RateMeter,
+    bytes: RateMeter,
+}
 
 /// An event that ends with the last of some faults.
 #[derive(Debug, Clone)]
-pub(super) struct OngoingFaultEvent {
+struct OngoingFaultEvent {
     event: CausalEventId,
     faults: Vec<FaultId>,
 }
@@ -32,58 +57,101 @@ pub(super) fn fault_badges(fault: &ActiveFault) -> impl Iterator<Item = (BrokerI
     fault.badges.iter().map(|(id, text)| (*id, FaultBadge { kind: fault.kind.glyph(), text: text.clone() }))
 }
 
-impl Observer {
-    /// Sets the active faults, the newest first, and ends the events of all others.
-    pub fn set_faults(&mut self, faults: Vec<ActiveFault>) {
-        let active: BTreeSet<&FaultId> = faults.iter().flat_map(|fault| &fault.ids).collect();
-        for ended in self.fault_events.extract_if(.., |event| !event.faults.iter().any(|id| active.contains(id))) {
-            self.events.end_for_event(ended.event, self.time.at_ms);
+/// The faults that the host has injected, and its reports of links.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ObservedFaults {
+    /// The newest first.
+    active: Vec<ActiveFault>,
+    ongoing_events: Vec<OngoingFaultEvent>,
+    links: BTreeMap<Link, ObservedLink>,
+}
+
+impl ObservedFaults {
+    /// From the fields of a recording.
+    pub(crate) fn restore(active: Vec<ActiveFault>, links: BTreeMap<Link, ObservedLink>) -> ObservedFaults {
+        ObservedFaults { active, ongoing_events: Vec::new(), links }
+    }
+
+    /// A copy without what only the end of a fault needs.
+    pub(crate) fn clone_for_recording(&self) -> ObservedFaults {
+        ObservedFaults::restore(self.active.clone(), self.links.clone())
+    }
+
+    /// The active faults, the newest first.
+    pub(crate) fn active(&self) -> &[ActiveFault] {
+        &self.active
+    }
+
+    pub(crate) fn links(&self) -> &BTreeMap<Link, ObservedLink> {
+        &self.links
+    }
+
+    pub(crate) fn link_report(&self, link: Link) -> Option<&NetworkLinkReport> {
+        self.links.get(&link).map(|observed| &observed.report)
+    }
+
+    /// The traffic of a link, if its host counts it.
+    pub(crate) fn counted_traffic(&self, link: Link) -> Option<LinkTraffic> {
+        let link = self.links.get(&link).filter(|link| link.report.passed.is_some())?;
+        Some(LinkTraffic { messages: Some(link.messages.per_second()), bytes: link.bytes.per_second(), over_ms: 1_000 })
+    }
+
+    /// Replaces the active faults, and ends the events of all others. Returns whether they have changed.
+    pub(crate) fn set_active(&mut self, faults: Vec<ActiveFault>, timeline: &mut ObservedTimeline) -> bool {
+        let active_ids: BTreeSet<&FaultId> = faults.iter().flat_map(|fault| &fault.ids).collect();
+        let has_ended = |event: &mut OngoingFaultEvent| !event.faults.iter().any(|id| active_ids.contains(id));
+        for ended in self.ongoing_events.extract_if(.., has_ended) {
+            timeline.end_event(ended.event);
         }
-        if faults == self.faults {
-            return;
-        }
-        for broker in self.brokers.values_mut() {
-            let badges = faults.iter().flat_map(fault_badges).filter(|(id, _)| *id == broker.id);
-            broker.chips = badges.map(|(_, badge)| badge).collect();
-        }
-        self.faults = faults;
-        self.revision += 1;
+
+        let has_changed = faults != self.active;
+        self.active = faults;
+        has_changed
     }
 
     /// Records the start of faults. The event lasts as long as one of them; without faults it has no duration.
-    pub fn record_fault_event(
+    pub(crate) fn record_start(
         &mut self,
         category: FaultCategory,
         text: String,
         brokers: &[BrokerId],
         faults: Vec<FaultId>,
+        timeline: &mut ObservedTimeline,
     ) -> CausalEventId {
         let is_ongoing = !faults.is_empty();
         let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
         let kind = fault_event_kind(category);
-        let event = self.record_host_event(HostEventDescription { kind, text, broker, cause: None, is_ongoing });
+        let event = timeline.record_host_event(HostEventDescription { kind, text, broker, cause: None, is_ongoing });
+
         if is_ongoing {
-            self.fault_events.push(OngoingFaultEvent { event, faults });
+            self.ongoing_events.push(OngoingFaultEvent { event, faults });
         }
         event
     }
 
     /// Whether an ongoing event reports this fault.
-    pub fn has_fault_event(&self, fault: FaultId) -> bool {
-        self.fault_events.iter().any(|event| event.faults.contains(&fault))
+    pub(crate) fn has_event(&self, fault: FaultId) -> bool {
+        self.ongoing_events.iter().any(|event| event.faults.contains(&fault))
     }
 
-    /// Records that a broker that is down has got an empty disk.
-    pub fn record_disk_replacement(&mut self, broker: BrokerId) -> CausalEventId {
-        if let Some(outage) = self.brokers.get_mut(&broker).and_then(|broker| broker.outage.as_mut()) {
-            outage.disk_replaced_at_ms = Some(self.time.at_ms);
+    /// Whether one of two brokers cannot reach the other.
+    pub(crate) fn is_cut_between(&self, one: BrokerId, other: BrokerId) -> bool {
+        let is_cut = |link: Link| self.links.get(&link).is_some_and(|observed| observed.report.faults.is_cut);
+        is_cut((one, other)) || is_cut((other, one))
+    }
+
+    /// Sets the faults and the traffic of links.
+    pub(crate) fn set_links(&mut self, reports: Vec<NetworkLinkReport>, at_ms: u64) {
+        let mut before = std::mem::take(&mut self.links);
+        for report in reports {
+            let (mut messages, mut bytes) =
+                before.remove(&report.link).map(|observed| (observed.messages, observed.bytes)).unwrap_or_default();
+            if let Some(passed) = report.passed {
+                messages.record(at_ms, passed.0);
+                bytes.record(at_ms, passed.1);
+            }
+            self.links.insert(report.link, ObservedLink { report, messages, bytes });
         }
-        self.record_fault_event(
-            FaultCategory::DiskFault,
-            format!("broker {broker}'s disk replaced"),
-            &[broker],
-            Vec::new(),
-        )
     }
 }
 

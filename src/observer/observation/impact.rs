@@ -8,43 +8,27 @@
 use super::Observer;
 use super::broker::ObservedBroker;
 use super::forecast::OutageForecast;
-use crate::meter::RateMeter;
+use crate::observation::ObservedClusterInfo;
+use crate::observation::active_faults::ObservedFaults;
+use crate::observation::broker_resolver::BrokerResolver;
+use crate::observation::brokers::ObservedBrokers;
+use crate::observation::brokers::controller::ObservedController;
+use crate::observation::forecast::Forecaster;
+use crate::observation::metadata::ObservedMetadata;
+use crate::observation::partitions::ObservedPartitions;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{BrokerSelector, Command, DiskFaultCommand, parse_line};
 use kafkarium_faults::{CLIENTS, Link, LinkFaults};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::ClusterTime;
 use kafkarium_view::{
     CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultKind, FaultsScreenDataRequest,
     FaultsScreenDataResponse, LinkReplicationStats, LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
 };
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// The maximum age of a broker's report that counts as present, in milliseconds.
 const FRESH_MS: u64 = 2_000;
-
-/// The present state of a link, as its host reports it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NetworkLinkReport {
-    /// Sender and receiver.
-    pub link: Link,
-    /// The faults that are set on it.
-    pub faults: LinkFaults,
-    /// How many messages it holds.
-    pub held: usize,
-    /// Messages that were lost on it since it was last healthy.
-    pub lost: u64,
-    /// Messages and bytes that were sent on it so far; `None` if they are not counted.
-    pub passed: Option<(u64, u64)>,
-}
-
-/// The last report of a link, and its rates.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct ObservedLink {
-    report: NetworkLinkReport,
-    messages: RateMeter,
-    bytes: RateMeter,
-}
 
 /// How a broker is lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,7 +65,34 @@ fn format_names_suffix(names: &[String]) -> String {
     }
 }
 
-impl Observer {
+/// Builds the data of the Faults screen.
+pub(crate) struct FaultImpactReader<'a> {
+    setup: &'a ObservedClusterInfo,
+    time: ClusterTime,
+    brokers: &'a ObservedBrokers,
+    controller: &'a ObservedController,
+    metadata: &'a ObservedMetadata,
+    partitions: &'a ObservedPartitions,
+    faults: &'a ObservedFaults,
+    resolver: BrokerResolver<'a>,
+    forecaster: Forecaster<'a>,
+}
+
+impl<'a> FaultImpactReader<'a> {
+    pub(crate) fn new(observer: &'a Observer) -> FaultImpactReader<'a> {
+        FaultImpactReader {
+            setup: observer.host.setup(),
+            time: observer.timeline.time(),
+            brokers: &observer.brokers,
+            controller: &observer.controller,
+            metadata: &observer.metadata,
+            partitions: &observer.partitions,
+            faults: &observer.faults,
+            resolver: BrokerResolver::new(observer),
+            forecaster: Forecaster::new(observer),
+        }
+    }
+
     /// The data of the Faults screen.
     pub(super) fn faults_view(&self, request: &FaultsScreenDataRequest) -> FaultsScreenDataResponse {
         let impact = |line: &String| CommandForecast { line: line.clone(), points: self.command_impact_items(line) };
@@ -95,7 +106,7 @@ impl Observer {
         let Ok(command) = parse_line(line) else {
             return vec![impact_item(PredictedFaultEffectKind::Unknown, None, "not known")];
         };
-        let effect = self.predict_effect(&command);
+        let effect = self.forecaster.predict_effect(&command);
         let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
         let kind = match &command {
             Command::Kill { who: selector }
@@ -118,13 +129,13 @@ impl Observer {
 
     /// The brokers that an argument means, if all of them are up.
     fn resolve_live_brokers(&self, selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
-        let brokers = self.resolve_brokers(selector).ok()?;
-        let is_down = |id: &BrokerId| self.brokers.get(id).is_none_or(|broker| broker.state.is_dead());
+        let brokers = self.resolver.resolve_brokers(selector).ok()?;
+        let is_down = |id: &BrokerId| self.brokers.get(*id).is_none_or(|broker| broker.state.is_dead());
         (!brokers.iter().any(is_down)).then_some(brokers)
     }
 
     fn outage_impact_items(&self, down: &[BrokerId], kind: BrokerOutageCause) -> Vec<CommandForecastItem> {
-        let impact = self.outage_impact(down);
+        let impact = self.forecaster.outage_impact(down);
         let mut points = partition_impact_items(&impact, kind);
         points.extend(self.quorum_impact_item(down));
         match kind {
@@ -154,13 +165,13 @@ impl Observer {
     }
 
     fn quorum_impact_item(&self, down: &[BrokerId]) -> Option<CommandForecastItem> {
-        let (up, voters, needed) = self.voter_counts_without(down);
-        let had_quorum = self.voter_counts_without(&[]).0 >= needed;
+        let (up, voters, needed) = self.forecaster.voter_counts_without(down);
+        let had_quorum = self.forecaster.voter_counts_without(&[]).0 >= needed;
         if had_quorum && up < needed && voters > 0 {
             let text = format!("no controller: quorum keeps {up} of {voters}");
             return Some(impact_item(PredictedFaultEffectKind::NoQuorum, None, text));
         }
-        let moves = self.controller.is_some_and(|controller| down.contains(&controller));
+        let moves = self.controller.active().is_some_and(|controller| down.contains(&controller));
         moves.then(|| {
             impact_item(PredictedFaultEffectKind::Quorum, None, format!("controller moves; {up} of {voters} voters up"))
         })
@@ -168,7 +179,7 @@ impl Observer {
 
     /// What is not known, and why.
     fn missing_data_items(&self, down: &[BrokerId], impact: &OutageForecast) -> Vec<CommandForecastItem> {
-        if self.image_from.is_none() {
+        if self.metadata.source().is_none() {
             return vec![impact_item(PredictedFaultEffectKind::Unknown, None, "not known: no broker has reported yet")];
         }
         let mut points = Vec::new();
@@ -179,7 +190,7 @@ impl Observer {
             );
             points.push(impact_item(PredictedFaultEffectKind::Unknown, impact.unreported as u64, text));
         }
-        for broker in down.iter().filter_map(|id| self.brokers.get(id)) {
+        for broker in down.iter().filter_map(|id| self.brokers.get(*id)) {
             let age_ms = self.time.at_ms.saturating_sub(broker.snapshot_at_ms);
             if age_ms > FRESH_MS {
                 let text = format!(
@@ -194,17 +205,17 @@ impl Observer {
     }
 
     fn link_view(&self, (from, to): Link) -> NetworkLinkView {
-        let report = self.links.get(&(from, to)).map(|link| &link.report);
+        let report = self.faults.link_report((from, to));
         let faults = report.map_or(LinkFaults::default(), |report| report.faults);
-        let acting = self.faults.iter().filter(|fault| fault.links.contains(&(from, to)));
+        let acting = self.faults.active().iter().filter(|fault| fault.links.contains(&(from, to)));
         let since_ms = acting.clone().map(|fault| fault.since_ms).min();
         let copies = self.link_replication_stats(from, to);
         let reverse = self.link_replication_stats(to, from);
         // The plan of a simulation can cut links too: only the list of faults has those.
         let stops = |link: Link| {
-            let of_link = self.faults.iter().filter(move |fault| fault.links.contains(&link));
+            let of_link = self.faults.active().iter().filter(move |fault| fault.links.contains(&link));
             let is_cut = of_link.clone().any(|fault| fault.kind == FaultKind::LinkCut);
-            let is_held = self.links.get(&link).is_some_and(|link| link.report.faults.is_held);
+            let is_held = self.faults.link_report(link).is_some_and(|report| report.faults.is_held);
             (is_cut || is_held).then(|| of_link.map(|fault| fault.since_ms).min()).flatten()
         };
         let is_copied = copies.in_sync > 0 || reverse.in_sync > 0;
@@ -220,8 +231,8 @@ impl Observer {
             traffic: self.link_traffic((from, to)),
             copies,
             reverse_copies: reverse,
-            from_controller: self.controller == Some(from),
-            to_controller: self.controller == Some(to),
+            from_controller: self.controller.active() == Some(from),
+            to_controller: self.controller.active() == Some(to),
             leaves_isr_at_ms: stopped_ms.map(|since| since + lag_time_max_ms),
             lag_time_max_ms,
         }
@@ -229,7 +240,7 @@ impl Observer {
 
     /// The traffic of a link, if its host counts it. The bytes of clients come from the brokers.
     fn link_traffic(&self, link: Link) -> Option<LinkTraffic> {
-        let rates = |id: BrokerId| self.brokers.get(&id).map(ObservedBroker::byte_rates);
+        let rates = |id: BrokerId| self.brokers.get(id).map(ObservedBroker::byte_rates);
         let of_clients = match link {
             (CLIENTS, broker) => rates(broker).map(|(bytes_in, _)| bytes_in),
             (broker, CLIENTS) => rates(broker).map(|(_, bytes_out)| bytes_out),
@@ -238,10 +249,7 @@ impl Observer {
         if let Some(bytes) = of_clients {
             return Some(LinkTraffic { messages: None, bytes, over_ms: 1_000 });
         }
-        let link = self.links.get(&link).filter(|link| link.report.passed.is_some())?;
-        let messages = link.messages.per_second();
-        let bytes = link.bytes.per_second();
-        Some(LinkTraffic { messages: Some(messages), bytes, over_ms: 1_000 })
+        self.faults.counted_traffic(link)
     }
 
     /// Partitions that one broker leads and another replicates.
@@ -260,27 +268,6 @@ impl Observer {
             copies.behind += partition.replica_lag_and_divergence(follower).0;
         }
         copies
-    }
-
-    /// Whether one of two brokers cannot reach the other.
-    pub(super) fn is_cut_between(&self, one: BrokerId, other: BrokerId) -> bool {
-        let is_cut = |link: Link| self.links.get(&link).is_some_and(|observed| observed.report.faults.is_cut);
-        is_cut((one, other)) || is_cut((other, one))
-    }
-
-    /// Sets the faults and the traffic of links.
-    pub fn set_links(&mut self, reports: Vec<NetworkLinkReport>) {
-        let at_ms = self.time.at_ms;
-        let mut before = std::mem::take(&mut self.links);
-        for report in reports {
-            let (mut messages, mut bytes) =
-                before.remove(&report.link).map(|observed| (observed.messages, observed.bytes)).unwrap_or_default();
-            if let Some(passed) = report.passed {
-                messages.record(at_ms, passed.0);
-                bytes.record(at_ms, passed.1);
-            }
-            self.links.insert(report.link, ObservedLink { report, messages, bytes });
-        }
     }
 }
 

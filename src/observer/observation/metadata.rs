@@ -1,125 +1,123 @@
-//! Applies the newest metadata of the brokers to the observer's partitions.
+//! The metadata that the views show, and the broker that it comes from.
+//!
+//! Not here: what a change of it means for the partitions (`inputs/metadata`).
 
-use super::Observer;
-use super::partition::{BrokerAvailability, ObservedPartition};
-use crate::rules;
-use kafkarium_engine::controller::configs;
+use super::brokers::ObservedBrokers;
+use kafkarium_command::TopicCommand;
+use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::observe::BrokerSnapshot;
-use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{PartitionName, TimelineEventKind};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{TopicSummary, is_internal};
 use std::sync::Arc;
 
-impl Observer {
-    /// Adopts the newest metadata: that of the active controller or, while there is none, the newest of any broker.
-    pub(super) fn adopt_image_if_newer(&mut self, snapshot: &BrokerSnapshot) {
-        let newer = (snapshot.image.epoch, snapshot.image.end_offset) > (self.image.epoch, self.image.end_offset);
-        // Images of one broker share what has not changed, which makes the comparison cheap. Another broker's image is only used if that
-        // one is not available.
-        let from =
-            self.image_from.filter(|from| matches!(self.liveness.get(from), Some(BrokerAvailability::Up { .. })));
-        let is_due = from.is_none_or(|from| {
-            from == snapshot.broker
-                || self.controller.is_none_or(|controller| controller == snapshot.broker)
-                || self.brokers.get(&from).is_none_or(|source| {
-                    source.snapshot_at_ms + 1_000 < self.time.at_ms && self.controller != Some(from)
-                })
+/// A broker that is not the controller stops being the source after this time without a snapshot, in milliseconds.
+const SOURCE_TIMEOUT_MS: u64 = 1_000;
+
+/// The newest metadata that was adopted.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ObservedMetadata {
+    image: Arc<MetadataImage>,
+    source: Option<BrokerId>,
+    /// The topics that were deleted since the host last asked.
+    deleted_topics: Vec<String>,
+}
+
+impl ObservedMetadata {
+    /// From the fields of a recording.
+    pub(crate) fn restore(image: Arc<MetadataImage>, source: Option<BrokerId>) -> ObservedMetadata {
+        ObservedMetadata { image, source, deleted_topics: Vec::new() }
+    }
+
+    /// A copy without the deleted topics, which only the host needs.
+    pub(crate) fn clone_for_recording(&self) -> ObservedMetadata {
+        ObservedMetadata::restore(Arc::clone(&self.image), self.source)
+    }
+
+    pub(crate) fn image(&self) -> &Arc<MetadataImage> {
+        &self.image
+    }
+
+    /// The broker whose snapshot had the image; `None` before the first one, and in an attached cluster.
+    pub(crate) fn source(&self) -> Option<BrokerId> {
+        self.source
+    }
+
+    /// Whether to adopt the metadata of a snapshot: that of the active controller or, while there is none, the newest of any broker.
+    pub(crate) fn should_adopt(
+        &self,
+        snapshot: &BrokerSnapshot,
+        brokers: &ObservedBrokers,
+        controller: Option<BrokerId>,
+        now_ms: u64,
+    ) -> bool {
+        let is_newer = (snapshot.image.epoch, snapshot.image.end_offset) > (self.image.epoch, self.image.end_offset);
+        if !is_newer {
+            return false;
+        }
+
+        // Images of one broker share what has not changed, which makes the comparison cheap. So the source changes only for a reason.
+        let Some(source) = self.source.filter(|source| brokers.is_up(*source)) else { return true };
+        let is_source_late = brokers
+            .get(source)
+            .is_none_or(|broker| broker.snapshot_at_ms + SOURCE_TIMEOUT_MS < now_ms && controller != Some(source));
+        source == snapshot.broker || controller.is_none_or(|controller| controller == snapshot.broker) || is_source_late
+    }
+
+    pub(crate) fn set_source(&mut self, broker: BrokerId) {
+        self.source = Some(broker);
+    }
+
+    pub(crate) fn set_image(&mut self, image: Arc<MetadataImage>) {
+        self.image = image;
+    }
+
+    pub(crate) fn record_deleted_topic(&mut self, name: String) {
+        self.deleted_topics.push(name);
+    }
+
+    /// The topics that were deleted since the last call.
+    pub(crate) fn take_deleted_topics(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.deleted_topics)
+    }
+
+    /// The commands that create the users' topics as they are, by name.
+    pub(crate) fn topic_create_commands(&self) -> Vec<TopicCommand> {
+        let own = self.image.topic_ids.keys().filter(|name| !is_internal(name));
+        let commands = own.filter_map(|name| {
+            let states = &self.image.topic_by_name(name)?.partitions;
+            // A partition has more replicas during a reassignment.
+            let replicas = states.values().map(|state| state.replicas.len()).min()?;
+            let config = self.image.configs.get(&ConfigResource::Topic(name.clone())).into_iter().flatten();
+            Some(TopicCommand::Create {
+                name: name.clone(),
+                partitions: i32::try_from(states.len()).ok(),
+                replicas: i16::try_from(replicas).ok(),
+                assignment: None,
+                if_not_exists: false,
+                config: config.map(|(key, value)| KeyValueArg { key: key.clone(), value: value.clone() }).collect(),
+            })
         });
-        if newer && is_due {
-            self.image_from = Some(snapshot.broker);
-            self.replace_image(&snapshot.image);
-        }
+        commands.collect()
     }
 
-    /// Replaces the metadata, and updates what depends on it.
-    pub(super) fn replace_image(&mut self, newest: &Arc<MetadataImage>) {
-        let delta = MetadataImage::diff(&self.image, newest);
-        if !self.is_attached {
-            self.record_invariant_result(rules::check_metadata_change(
-                &self.setup.cluster,
-                &self.image,
-                newest,
-                &delta,
-            ));
-        }
-        self.image = Arc::clone(newest);
-        for (id, topic) in &delta.removed_topics {
-            self.partitions.remove_topic(*id);
-            for number in topic.partitions.keys() {
-                for fault in [TimelineEventKind::LeaderLost, TimelineEventKind::HighWatermarkStalled] {
-                    self.events.end_for_partition(fault, PartitionId::new(*id, *number), self.time.at_ms);
-                }
-                for broker in newest.brokers.keys() {
-                    self.clear_disk_loss(*broker, PartitionId::new(*id, *number));
-                }
+    /// At most `limit` topics whose name contains `containing`, by name, internal ones last.
+    pub(crate) fn topic_summaries(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
+        let found = |name: &&String| name.contains(containing);
+        let own = self.image.topic_ids.keys().filter(|name| !is_internal(name));
+        let internal = self.image.topic_ids.keys().filter(|name| is_internal(name));
+        let summary = |name: &String| {
+            let partitions = self.image.topic_by_name(name).map(|topic| &topic.partitions);
+            let replicas =
+                partitions.and_then(|partitions| partitions.values().map(|state| state.replicas.len()).max());
+            TopicSummary {
+                name: Arc::from(name.as_str()),
+                partitions: u32::try_from(partitions.map_or(0, |partitions| partitions.len())).unwrap_or(u32::MAX),
+                replicas: u32::try_from(replicas.unwrap_or(0)).unwrap_or(u32::MAX),
+                internal: is_internal(name),
             }
-            self.deleted_topics.push(topic.name.clone());
-        }
-        // Not only the removed topics: one that was created and deleted between two snapshots is in no image.
-        self.rules.forget_deleted_topics(newest);
-        self.flows.forget_deleted_topics(newest);
-        let image = Arc::clone(&self.image);
-        let mut min_isr: Option<(&str, i32)> = None;
-        for id in &delta.partitions {
-            let Some(topic) = image.topics.get(&id.topic) else { continue };
-            let Some(state) = topic.partitions.get(&id.partition) else {
-                self.partitions.remove_partition(*id);
-                continue;
-            };
-            let configured = match min_isr {
-                Some((name, configured)) if name == topic.name => configured,
-                _ => configs::min_insync_replicas(&image, &self.setup.cluster, &topic.name),
-            };
-            min_isr = Some((&topic.name, configured));
-            let min_isr = u32::try_from(state.effective_min_isr(configured)).unwrap_or(1);
-            self.apply_partition_state(*id, &topic.name, state.clone(), min_isr);
-        }
-        if !delta.configs.is_empty() {
-            self.refresh_min_isr(&image);
-        }
-        self.revision += 1;
-    }
-
-    fn apply_partition_state(
-        &mut self,
-        id: PartitionId,
-        topic: &str,
-        state: kafkarium_engine::controller::record::PartitionState,
-        min_isr: u32,
-    ) {
-        let at_ms = self.time.at_ms;
-        if self.partitions.get(id).is_none() {
-            let name = PartitionName::new(topic, id.partition);
-            self.partitions.add(ObservedPartition::new(id, name, state, min_isr, at_ms));
-            self.update_partition(id, |_| Some(()));
-            return;
-        }
-        let deposed = self.update_partition(id, |partition| {
-            partition.min_isr = min_isr;
-            Some(partition.apply_state(at_ms, state))
-        });
-        self.record_leader_change(id, deposed.flatten(), at_ms);
-    }
-
-    pub(super) fn record_leader_change(&mut self, id: PartitionId, deposed: Option<BrokerId>, at_ms: u64) {
-        let deposed =
-            deposed.filter(|_| self.partitions.get(id).is_some_and(|partition| !partition.name.is_internal()));
-        if let Some(broker) = deposed.and_then(|broker| self.brokers.get_mut(&broker)) {
-            broker.record_leader_change(at_ms);
-        }
-    }
-
-    fn refresh_min_isr(&mut self, image: &MetadataImage) {
-        for topic in image.topics.values() {
-            let configured = configs::min_insync_replicas(image, &self.setup.cluster, &topic.name);
-            for (number, state) in &topic.partitions {
-                let min_isr = u32::try_from(state.effective_min_isr(configured)).unwrap_or(1);
-                self.update_partition(PartitionId::new(topic.id, *number), |partition| {
-                    let is_new = partition.min_isr != min_isr;
-                    partition.min_isr = min_isr;
-                    is_new.then_some(())
-                });
-            }
-        }
+        };
+        own.chain(internal).filter(found).take(limit).map(summary).collect()
     }
 }

@@ -6,157 +6,102 @@
 //! Not here: waiting for a condition (the host asks again).
 
 use super::Observer;
-use super::attached::AttachedGroupLag;
-use super::partition::ObservedPartition;
+use super::broker::ObservedBroker;
+use super::broker_resolver::BrokerResolver;
+use super::clients::{AttachedGroupLag, ClientReader};
+use super::forecast::Forecaster;
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::config_table;
+use kafkarium_command::Command;
 use kafkarium_command::predicate::{
     ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
     ReplicaListKind,
 };
-use kafkarium_command::values::KeyValueArg;
-use kafkarium_command::{
-    BrokerSelector, CommandCompletionSource, CompletionCandidate, CoordinatorLookup, PartitionArg, TopicCommand,
-    choose_coordinator,
-};
+use kafkarium_command::{BrokerSelector, CommandCompletionSource, CompletionCandidate, PartitionArg, TopicCommand};
 use kafkarium_engine::controller::configs::topic_config;
-use kafkarium_engine::controller::record::ConfigResource;
-use kafkarium_engine::group::partition_of;
-use kafkarium_engine::txn::TransactionCoordinators;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_faults::FaultId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::is_internal;
-use kafkarium_view::{
-    BrokerState, GroupState, PartitionCommittedOffsetsView, PartitionName, PartitionSeverity, TopicSummary,
-};
+use kafkarium_view::{BrokerState, GroupState, PartitionSeverity, TopicSummary};
+use kafkarium_view::{ClusterTime, PredictedCommandEffect};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The maximum number of completions of one kind.
 const VALUES_MAX: usize = 200;
 
-/// The maximum number of groups that are listed as readers of a partition.
-const READERS_MAX: usize = 100;
-
 impl Observer {
-    /// A partition with its replicas, and the groups that read it.
-    pub(super) fn partition_with_committed_offsets(
-        &self,
-        name: &PartitionName,
-    ) -> Option<PartitionCommittedOffsetsView> {
-        let row = self.partitions.by_name(&name.topic, name.partition)?.row(&self.liveness);
-        Some(PartitionCommittedOffsetsView {
-            row,
-            groups: self.groups.committed_offsets_in_partition(name, READERS_MAX),
-        })
-    }
-
     pub fn partition_id(&self, named: &PartitionArg) -> Option<PartitionId> {
         self.partitions.by_name(&named.topic, named.partition).map(|partition| partition.id)
     }
 
+    /// The time that was set last.
+    pub fn time(&self) -> ClusterTime {
+        self.timeline.time()
+    }
+
+    /// The URL of the HTTP interface.
+    pub fn http_url(&self) -> Option<&str> {
+        self.host.http_url()
+    }
+
+    /// The metadata that the views show.
+    pub fn metadata_image(&self) -> &Arc<MetadataImage> {
+        self.metadata.image()
+    }
+
+    /// The active controller that can be reached.
+    pub fn active_controller(&self) -> Option<BrokerId> {
+        self.controller.active()
+    }
+
+    /// The running brokers whose disk has no space for records.
+    pub fn brokers_with_full_disk(&self) -> Vec<BrokerId> {
+        self.brokers.with_full_disk()
+    }
+
+    /// Whether an ongoing event reports this fault.
+    pub fn has_fault_event(&self, fault: FaultId) -> bool {
+        self.faults.has_event(fault)
+    }
+
+    /// Whether clients have been counted for long enough to know their rates.
+    pub fn has_client_rates(&self) -> bool {
+        self.clients.has_rates(self.timeline.now_ms())
+    }
+
     /// The brokers that a BROKER argument means now. An error is a sentence.
     pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
-        match selector {
-            BrokerSelector::Ids(ids) => match ids.iter().find(|id| !self.brokers.contains_key(id)) {
-                Some(unknown) => Err(format!("there is no broker {unknown}")),
-                None => Ok(ids.clone()),
-            },
-            BrokerSelector::LeaderOf(partition) => {
-                let known =
-                    self.find_partition(partition).ok_or_else(|| format!("there is no partition {partition}"))?;
-                known
-                    .reachable_leader(&self.liveness)
-                    .map(|leader| vec![leader])
-                    .ok_or_else(|| format!("{partition} has no leader"))
-            }
-            BrokerSelector::Controller => {
-                self.controller.map(|broker| vec![broker]).ok_or_else(|| "there is no controller now".to_owned())
-            }
-            BrokerSelector::CoordinatorOf(name) => self.find_coordinator(name).map(|broker| vec![broker]),
-            BrokerSelector::Rack(rack) => rack.select(self.brokers.keys().map(|id| (*id, self.node_rack(*id)))),
-            BrokerSelector::ReplicasOf(replicas, partition) => replicas.select(partition, self),
-            BrokerSelector::Nodes => Ok(self.brokers.keys().copied().collect()),
-            BrokerSelector::Controllers => Ok(self.voters()),
-            BrokerSelector::Killed => {
-                let down = self.brokers.values().filter(|broker| broker.host_state.is_dead());
-                Ok(down.map(|broker| broker.id).collect())
-            }
-        }
+        BrokerResolver::new(self).resolve_brokers(selector)
     }
 
-    fn find_coordinator(&self, name: &str) -> Result<BrokerId, String> {
-        let look_up = |partition: Option<PartitionId>, is_known: bool| {
-            let Some(partition) = partition.and_then(|id| self.partitions.get(id)) else {
-                return CoordinatorLookup::NoTopic;
-            };
-            match partition.reachable_leader(&self.liveness) {
-                Some(leader) if is_known => CoordinatorLookup::Known(leader),
-                Some(leader) => CoordinatorLookup::Unknown(leader),
-                None => CoordinatorLookup::NoLeader,
-            }
-        };
-        let is_transactional_id = self.coordinated.transaction(&self.liveness, name).is_some();
-
-        let group = look_up(partition_of(&self.image, name), self.groups.contains(name));
-        let transaction = look_up(TransactionCoordinators::partition_of(&self.image, name), is_transactional_id);
-        choose_coordinator(name, group, transaction)
-    }
-
-    pub(super) fn find_partition(&self, partition: &PartitionArg) -> Option<&ObservedPartition> {
-        self.partitions.by_name(&partition.topic, partition.partition)
+    /// The effect of a command now. `None`: none worth a mention.
+    pub fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
+        Forecaster::new(self).predict_effect(command)
     }
 
     /// The commands that create the users' topics as they are, by name.
     pub fn topic_create_commands(&self) -> Vec<TopicCommand> {
-        let own = self.image.topic_ids.keys().filter(|name| !is_internal(name));
-        let commands = own.filter_map(|name| {
-            let states = &self.image.topic_by_name(name)?.partitions;
-            // A partition has more replicas during a reassignment.
-            let replicas = states.values().map(|state| state.replicas.len()).min()?;
-            let config = self.image.configs.get(&ConfigResource::Topic(name.clone())).into_iter().flatten();
-            Some(TopicCommand::Create {
-                name: name.clone(),
-                partitions: i32::try_from(states.len()).ok(),
-                replicas: i16::try_from(replicas).ok(),
-                assignment: None,
-                if_not_exists: false,
-                config: config.map(|(key, value)| KeyValueArg { key: key.clone(), value: value.clone() }).collect(),
-            })
-        });
-        commands.collect()
+        self.metadata.topic_create_commands()
     }
 
     /// At most `limit` topics whose name contains `containing`, by name, internal ones last.
     pub fn topic_summaries(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
-        let found = |name: &&String| name.contains(containing);
-        let own = self.image.topic_ids.keys().filter(|name| !is_internal(name));
-        let internal = self.image.topic_ids.keys().filter(|name| is_internal(name));
-        let summary = |name: &String| {
-            let partitions = self.image.topic_by_name(name).map(|topic| &topic.partitions);
-            let replicas =
-                partitions.and_then(|partitions| partitions.values().map(|state| state.replicas.len()).max());
-            TopicSummary {
-                name: Arc::from(name.as_str()),
-                partitions: u32::try_from(partitions.map_or(0, |partitions| partitions.len())).unwrap_or(u32::MAX),
-                replicas: u32::try_from(replicas.unwrap_or(0)).unwrap_or(u32::MAX),
-                internal: is_internal(name),
-            }
-        };
-        own.chain(internal).filter(found).take(limit).map(summary).collect()
+        self.metadata.topic_summaries(containing, limit)
     }
 }
 
 impl ClusterPredicateValueSource for Observer {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
-        Some(self.find_partition(partition)?.reachable_leader(&self.liveness))
+        Some(self.partitions.find(partition)?.reachable_leader(self.brokers.liveness()))
     }
 
     fn controller(&self) -> Option<Option<BrokerId>> {
-        Some(self.controller)
+        Some(self.controller.active())
     }
 
     fn replica_list(&self, list: ReplicaListKind, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
-        let state = &self.find_partition(partition)?.state;
+        let state = &self.partitions.find(partition)?.state;
         Some(match list {
             ReplicaListKind::Isr => state.isr.clone(),
             ReplicaListKind::Elr => state.elr.clone(),
@@ -170,8 +115,8 @@ impl ClusterPredicateValueSource for Observer {
         partition: &PartitionArg,
         on: Option<BrokerId>,
     ) -> Option<i64> {
-        let known = self.find_partition(partition)?;
-        let replica = || known.replica_report(on.or_else(|| known.reachable_leader(&self.liveness))?);
+        let known = self.partitions.find(partition)?;
+        let replica = || known.replica_report(on.or_else(|| known.reachable_leader(self.brokers.liveness()))?);
         match (measure, on) {
             (PartitionMetric::LeaderEpoch, None) => Some(i64::from(known.state.leader_epoch)),
             (PartitionMetric::LeaderEpoch, Some(_)) => Some(i64::from(replica()?.leader_epoch)),
@@ -179,26 +124,29 @@ impl ClusterPredicateValueSource for Observer {
             (PartitionMetric::HighWatermark, Some(_)) => Some(replica()?.high_watermark),
             (PartitionMetric::LogEndOffset, _) => Some(replica()?.log_end),
             (PartitionMetric::LogStartOffset, _) => Some(replica()?.log_start),
-            (PartitionMetric::MinIsr, _) => (!self.is_attached).then_some(i64::from(known.min_isr)),
+            (PartitionMetric::MinIsr, _) => (!self.host.is_attached()).then_some(i64::from(known.min_isr)),
         }
     }
 
     fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
         let totals = self.partitions.health_counts();
-        let counts = || self.ledger.as_ref().filter(|_| self.unknown_since_ms.is_none()).map(|report| report.counts);
+        let counts =
+            || self.ledger.report().filter(|_| self.rules.unknown_since_ms().is_none()).map(|report| report.counts);
         Some(match count {
-            ClusterMetric::Alive => self.serving_broker_count() as u64,
+            ClusterMetric::Alive => self.brokers.serving_count() as u64,
             ClusterMetric::UnderReplicated => u64::from(self.partitions.under_replicated_count()),
             ClusterMetric::Leaderless => u64::from(totals.no_leader),
-            ClusterMetric::Faults => self.faults.len() as u64,
+            ClusterMetric::Faults => self.faults.active().len() as u64,
             ClusterMetric::QuorumEpoch => {
-                let epochs = self.brokers.values().filter_map(|broker| Some(broker.quorum.as_ref()?.epoch));
+                let epochs = self.brokers.iter().filter_map(|broker| Some(broker.quorum.as_ref()?.epoch));
                 u64::try_from(epochs.max()?).ok()?
             }
             ClusterMetric::Acked => counts()?.acked,
             ClusterMetric::Readable => counts()?.readable,
-            ClusterMetric::Lost => self.loss_report().filter(|_| self.unknown_since_ms.is_none())?.counts.lost,
-            ClusterMetric::LostWithAcks(acks) => counts().and(self.ledger.as_ref())?.lost_with(acks),
+            ClusterMetric::Lost => {
+                self.ledger.loss_report().filter(|_| self.rules.unknown_since_ms().is_none())?.counts.lost
+            }
+            ClusterMetric::LostWithAcks(acks) => counts().and(self.ledger.report())?.lost_with(acks),
             ClusterMetric::Duplicated => counts()?.duplicated,
             ClusterMetric::Reordered => counts()?.reordered,
         })
@@ -209,11 +157,11 @@ impl ClusterPredicateValueSource for Observer {
     }
 
     fn topic_config(&self, topic: &str) -> Option<TopicConfig> {
-        (!self.is_attached).then(|| topic_config(&self.image, &self.setup.cluster, topic))
+        (!self.host.is_attached()).then(|| topic_config(self.metadata.image(), &self.host.setup().cluster, topic))
     }
 
     fn applications_using_topic(&self, access: PipelinePredicateDirection, topic: &str) -> Option<Vec<String>> {
-        self.image.topic_by_name(topic)?;
+        self.metadata.image().topic_by_name(topic)?;
         Some(self.pipeline_graph(0).applications_accessing(access, topic))
     }
 
@@ -221,22 +169,26 @@ impl ClusterPredicateValueSource for Observer {
         // Clients learn the end of a partition from its leader.
         let end = |topic: &str, partition| {
             let known = self.partitions.by_name(topic, partition)?;
-            known.reachable_leader(&self.liveness).and(known.high_watermark)
+            known.reachable_leader(self.brokers.liveness()).and(known.high_watermark)
         };
-        let stats = self.groups.predicate_stats(group, &self.group_data_source(), end)?;
-        let is_awaited = self.is_attached && self.group_lag(group) == AttachedGroupLag::Pending;
+
+        let clients = ClientReader::new(self);
+        let stats = self.coordinators.groups().predicate_stats(group, &clients.group_lookups(), end)?;
+        let is_awaited = self.host.is_attached() && self.group_lag(group) == AttachedGroupLag::Pending;
         let stats = GroupPredicateValues { lag: stats.lag.filter(|_| !is_awaited), ..stats };
-        Some(stats.with_share_stats(self.share_group_stats(group)))
+        Some(stats.with_share_stats(clients.share_group_stats(group)))
     }
 }
 
 impl CommandCompletionSource for Observer {
     fn broker_candidates(&self) -> Vec<CompletionCandidate> {
-        let value = |broker: &super::ObservedBroker| {
+        let value = |broker: &ObservedBroker| {
             let leaders = self.partitions.broker_partition_counts(broker.id).leaders;
             let note = match &broker.state {
                 BrokerState::Running if broker.is_controller_only => "dedicated controller".to_owned(),
-                BrokerState::Running if self.controller == Some(broker.id) => format!("controller, leads {leaders}"),
+                BrokerState::Running if self.controller.active() == Some(broker.id) => {
+                    format!("controller, leads {leaders}")
+                }
                 BrokerState::Running => format!("leads {leaders}"),
                 BrokerState::Starting => "starting".to_owned(),
                 BrokerState::Stopping => "stopping".to_owned(),
@@ -250,13 +202,17 @@ impl CommandCompletionSource for Observer {
             };
             CompletionCandidate { text: broker.id.to_string(), note, is_rejected: false }
         };
-        self.brokers.values().filter(|broker| !(broker.is_controller_only && self.is_attached)).map(value).collect()
+        self.brokers
+            .iter()
+            .filter(|broker| !(broker.is_controller_only && self.host.is_attached()))
+            .map(value)
+            .collect()
     }
 
     fn topic_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
-        let names = self.image.topic_ids.range(start.to_owned()..).map(|(name, _)| name);
+        let names = self.metadata.image().topic_ids.range(start.to_owned()..).map(|(name, _)| name);
         let value = |name: &String| {
-            let partitions = self.image.topic_by_name(name).map_or(0, |topic| topic.partitions.len());
+            let partitions = self.metadata.image().topic_by_name(name).map_or(0, |topic| topic.partitions.len());
             let note = format!("{partitions} partition{}", if partitions == 1 { "" } else { "s" });
             CompletionCandidate { text: name.clone(), note, is_rejected: false }
         };
@@ -267,7 +223,7 @@ impl CommandCompletionSource for Observer {
         let names = self.partitions.names_with_prefix(start).take(VALUES_MAX);
         let value = |name: &kafkarium_view::PartitionName| {
             let known = self.partitions.by_name(&name.topic, name.partition);
-            let leader = known.and_then(|known| known.reachable_leader(&self.liveness));
+            let leader = known.and_then(|known| known.reachable_leader(self.brokers.liveness()));
             let is_stalled = known.is_some_and(|known| known.counted.severity == PartitionSeverity::Stalled);
             let note = match leader {
                 Some(leader) if is_stalled => format!("led by {leader}, stalled"),
@@ -293,11 +249,11 @@ impl CommandCompletionSource for Observer {
             note: word(state).to_owned(),
             is_rejected: false,
         };
-        self.groups.with_prefix(start).take(VALUES_MAX).map(value).collect()
+        self.coordinators.groups().with_prefix(start).take(VALUES_MAX).map(value).collect()
     }
 
     fn transactional_id_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
-        self.coordinated.transactional_id_completions(&self.liveness, start, VALUES_MAX)
+        self.coordinators.snapshots().transactional_id_completions(self.brokers.liveness(), start, VALUES_MAX)
     }
 
     fn setting_candidates(&self, start: &str) -> Vec<CompletionCandidate> {

@@ -3,27 +3,68 @@
 //! Not here: the meaning of the fields (`cluster_api`).
 
 use super::Observer;
-use super::attached::AttachedGroupLag;
 use super::broker::ObservedBroker;
+use super::clients::AttachedGroupLag;
 use super::groups::ObservedGroupLookups;
 use super::partition::ObservedPartition;
+use super::snapshot_planner::is_small_cluster;
+use crate::observation::brokers::ObservedBrokers;
+use crate::observation::brokers::controller::ObservedController;
+use crate::observation::clients::ClientReader;
+use crate::observation::groups::ObservedGroups;
+use crate::observation::ledger::ObservedLedger;
+use crate::observation::partition::LivenessByBroker;
+use crate::observation::partitions::ObservedPartitions;
+use crate::observation::partitions::elections::ObservedElections;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::ClusterTime;
 use kafkarium_view::cluster_api::{
-    BrokerCounters, BrokerReport, ClusterEventJson, ClusterReport, ClusterReportScope, CommittedOffsetReport,
-    EventPage, GroupMemberReport, GroupReport, PartitionReport, ReplicaReport, ReportItemSelection, event_to_json,
-    group_state_name, partition_state_name,
+    BrokerCounters, BrokerReport, ClusterReport, ClusterReportScope, CommittedOffsetReport, GroupMemberReport,
+    GroupReport, PartitionReport, ReplicaReport, ReportItemSelection, group_state_name, partition_state_name,
 };
-use kafkarium_view::{BrokerState, GroupDetail, GroupPartitionView, PartitionName, TimelineEvent};
+use kafkarium_view::{BrokerState, GroupDetail, GroupPartitionView, PartitionName};
 use std::sync::Arc;
 
 fn raw_broker_ids(brokers: &[BrokerId]) -> Vec<i32> {
     brokers.iter().map(|broker| broker.0).collect()
 }
 
-impl Observer {
-    /// The present state. For all partitions or groups it needs a pass over them: with a copy ([`Observer::clone_for_recording`]) no other reader waits.
-    pub fn cluster_report(&self, scope: &ClusterReportScope) -> ClusterReport {
+/// Builds the reports for programs.
+pub(crate) struct ReportReader<'a> {
+    is_attached: bool,
+    time: ClusterTime,
+    brokers: &'a ObservedBrokers,
+    liveness: &'a LivenessByBroker,
+    controller: &'a ObservedController,
+    image: &'a MetadataImage,
+    partitions: &'a ObservedPartitions,
+    elections: &'a ObservedElections,
+    groups: &'a ObservedGroups,
+    ledger: &'a ObservedLedger,
+    clients: ClientReader<'a>,
+}
+
+impl<'a> ReportReader<'a> {
+    pub(crate) fn new(observer: &'a Observer) -> ReportReader<'a> {
+        ReportReader {
+            is_attached: observer.host.is_attached(),
+            time: observer.timeline.time(),
+            brokers: &observer.brokers,
+            liveness: observer.brokers.liveness(),
+            controller: &observer.controller,
+            image: observer.metadata.image(),
+            partitions: &observer.partitions,
+            elections: &observer.elections,
+            groups: observer.coordinators.groups(),
+            ledger: &observer.ledger,
+            clients: ClientReader::new(observer),
+        }
+    }
+
+    /// The present state.
+    pub(crate) fn cluster_report(&self, scope: &ClusterReportScope) -> ClusterReport {
         let names: Vec<&PartitionName> = match &scope.partitions {
             ReportItemSelection::All => self.partitions.names_with_prefix("").collect(),
             ReportItemSelection::One(topic) => self.partitions.names_in_topic(topic).collect(),
@@ -35,34 +76,35 @@ impl Observer {
             ReportItemSelection::One(group) => vec![Arc::from(group.as_str())],
             ReportItemSelection::None => Vec::new(),
         };
-        let groups = groups.iter().filter_map(|name| self.groups.detail(name, &self.group_data_source()));
+        let groups = groups.iter().filter_map(|name| self.groups.detail(name, &self.clients.group_lookups()));
         ClusterReport {
             at_ms: self.time.at_ms,
-            controller: self.controller.map(|broker| broker.0),
+            controller: self.controller.active().map(|broker| broker.0),
             brokers: self
                 .brokers
-                .values()
+                .iter()
                 .filter(|broker| !broker.is_controller_only)
                 .map(|one| self.broker_report(one))
                 .collect(),
             partitions: partitions.map(|partition| self.partition_report(partition)).collect(),
             groups: groups.map(|group| self.group_report(&group)).collect(),
-            ledger: self.ledger.as_ref().map(|report| report.counts),
-            failovers: Some(self.failovers).filter(|_| !self.image.brokers.is_empty()),
+            ledger: self.ledger.report().map(|report| report.counts),
+            failovers: Some(self.elections.counts()).filter(|_| !self.image.brokers.is_empty()),
         }
     }
 
     /// The required content of a broker's snapshot. The lag of a group needs the ends of the partitions that it reads.
-    pub fn snapshot_scope_for_report(&self, scope: &ClusterReportScope) -> BrokerSnapshotScope {
+    pub(crate) fn snapshot_scope_for_report(&self, scope: &ClusterReportScope) -> BrokerSnapshotScope {
         let of_topic = |name: &String| {
             let topic = self.image.topic_by_name(name)?;
             Some(topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)).collect())
         };
         let read = match &scope.groups {
             // A group that was not seen yet may have committed offsets in any partition.
-            ReportItemSelection::One(group) => {
-                self.groups.committed_offsets(group).map(|_| self.partitions_read_by(&[Arc::from(group.as_str())]))
-            }
+            ReportItemSelection::One(group) => self
+                .groups
+                .committed_offsets(group)
+                .map(|_| self.clients.partitions_read_by(&[Arc::from(group.as_str())])),
             ReportItemSelection::All => None,
             ReportItemSelection::None => Some(Vec::new()),
         };
@@ -75,7 +117,7 @@ impl Observer {
             partitions: read
                 .zip(requested)
                 .map(|(read, requested)| [read, requested].concat())
-                .filter(|_| !self.is_small_cluster()),
+                .filter(|_| !is_small_cluster(self.partitions)),
             log_range: None,
             groups: match &scope.groups {
                 ReportItemSelection::All => None,
@@ -102,7 +144,7 @@ impl Observer {
     }
 
     fn partition_report(&self, partition: &ObservedPartition) -> PartitionReport {
-        let row = partition.row(&self.liveness);
+        let row = partition.row(self.liveness);
         let replica = |broker: &BrokerId| {
             let replica_report = partition.replica_report(*broker);
             ReplicaReport {
@@ -135,26 +177,17 @@ impl Observer {
 
     fn group_report(&self, group: &GroupDetail) -> GroupReport {
         let mut report = group_report(group);
-        for one in self.group_data_source().share_partition_lags(&group.name) {
+        for one in self.clients.group_lookups().share_partition_lags(&group.name) {
             report.lag = Some(report.lag.unwrap_or(0) + one.lag);
             let PartitionName { topic, partition } = one.name;
             let high_watermark = Some(one.end);
             let lag = Some(one.lag);
             report.offsets.push(CommittedOffsetReport { topic, partition, committed: one.start, high_watermark, lag });
         }
-        report.lag =
-            report.lag.filter(|_| !self.is_attached || self.group_lag(&group.name) != AttachedGroupLag::Pending);
+        report.lag = report
+            .lag
+            .filter(|_| !self.is_attached || self.clients.group_lag(&group.name) != AttachedGroupLag::Pending);
         report
-    }
-
-    /// The events after the one with this number.
-    pub fn events_after(&self, after: u64) -> EventPage {
-        let (events, last_id, has_gap) = self.events.events_after(after, self.time.at_ms);
-        let to_json = |event: &TimelineEvent| ClusterEventJson {
-            at_ms: event.at_ms,
-            json: event_to_json(event, |at_ms| self.to_wall_ms(at_ms)),
-        };
-        EventPage { events: events.iter().map(to_json).collect(), has_gap, last_id }
     }
 }
 

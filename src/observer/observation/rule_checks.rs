@@ -3,18 +3,74 @@
 //! Invariant: after a gap in the reports the result is “unknown since then”, never “all hold”. A rule that was broken
 //! stays broken.
 
-use super::{HostEventDescription, Observer};
-use crate::rules::InvariantViolation;
+use super::timeline::{HostEventDescription, ObservedTimeline};
+use crate::rules::{InvariantViolation, ObservedInvariantCheckers};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshot, CausalEventId};
 use kafkarium_view::{InvariantVerdict, ObservedInvariantViolation, TimelineEventKind};
 
-impl Observer {
+/// The checkers of the rules, and their result so far.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct RuleChecks {
+    checkers: ObservedInvariantCheckers,
+    /// The first violation that was seen, and its event.
+    broken: Option<(CausalEventId, ObservedInvariantViolation)>,
+    unknown_since_ms: Option<u64>,
+}
+
+impl RuleChecks {
+    /// From the fields of a recording.
+    pub(crate) fn restore(
+        broken: Option<(CausalEventId, ObservedInvariantViolation)>,
+        unknown_since_ms: Option<u64>,
+    ) -> RuleChecks {
+        RuleChecks { checkers: ObservedInvariantCheckers::default(), broken, unknown_since_ms }
+    }
+
+    /// A copy with only the result, because a recorded state checks nothing.
+    pub(crate) fn clone_for_recording(&self) -> RuleChecks {
+        RuleChecks::restore(self.broken.clone(), self.unknown_since_ms)
+    }
+
+    /// The event that reports the first violation.
+    pub(crate) fn violation_event(&self) -> Option<CausalEventId> {
+        self.broken.as_ref().map(|(event, _)| *event)
+    }
+
+    /// The time of the first gap in the events.
+    pub(crate) fn unknown_since_ms(&self) -> Option<u64> {
+        self.unknown_since_ms
+    }
+
+    pub(crate) fn verdict(&self) -> InvariantVerdict {
+        InvariantVerdict {
+            broken: self.broken.as_ref().map(|(_, violation)| violation.clone()),
+            unknown_since_ms: self.unknown_since_ms,
+        }
+    }
+
+    pub(crate) fn check_event(&mut self, event: &BrokerEvent, timeline: &mut ObservedTimeline) {
+        let result = self.checkers.check_event(event);
+        self.record_result(result, timeline);
+    }
+
+    pub(crate) fn check_snapshot(&mut self, snapshot: &BrokerSnapshot, timeline: &mut ObservedTimeline) {
+        let result = self.checkers.check_snapshot(snapshot);
+        self.record_result(result, timeline);
+    }
+
+    pub(crate) fn forget_deleted_topics(&mut self, image: &MetadataImage) {
+        self.checkers.forget_deleted_topics(image);
+    }
+
     /// Events are missing: from here on, losses and violations may have gone unseen.
-    pub fn record_event_gap(&mut self) {
+    pub(crate) fn record_event_gap(&mut self, timeline: &mut ObservedTimeline) {
         if self.unknown_since_ms.is_some() {
             return;
         }
-        self.unknown_since_ms = Some(self.time.at_ms);
-        self.record_host_event(HostEventDescription {
+
+        self.unknown_since_ms = Some(timeline.now_ms());
+        timeline.record_host_event(HostEventDescription {
             kind: TimelineEventKind::Clock,
             text: "events were missed: what is said of records and rules is unknown from here".to_owned(),
             broker: None,
@@ -24,26 +80,19 @@ impl Observer {
     }
 
     /// Stores the result of a rule. Only the first violation counts: most of the others follow from it.
-    pub fn record_invariant_result(&mut self, result: Result<(), InvariantViolation>) {
+    pub(crate) fn record_result(&mut self, result: Result<(), InvariantViolation>, timeline: &mut ObservedTimeline) {
         let Err(InvariantViolation { rule, what: description }) = result else { return };
         if self.broken.is_some() {
             return;
         }
-        let event = self.record_host_event(HostEventDescription {
+
+        let event = timeline.record_host_event(HostEventDescription {
             kind: TimelineEventKind::RuleBroken,
             text: format!("{rule} is broken: {description}"),
             broker: None,
             cause: None,
             is_ongoing: false,
         });
-        self.broken = Some((event, ObservedInvariantViolation { rule, what: description, at_ms: self.time.at_ms }));
-    }
-
-    /// The result of the rules.
-    pub(super) fn invariant_verdict(&self) -> InvariantVerdict {
-        InvariantVerdict {
-            broken: self.broken.as_ref().map(|(_, broken)| broken.clone()),
-            unknown_since_ms: self.unknown_since_ms,
-        }
+        self.broken = Some((event, ObservedInvariantViolation { rule, what: description, at_ms: timeline.now_ms() }));
     }
 }

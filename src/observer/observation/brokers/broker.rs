@@ -387,4 +387,9 @@ impl ObservedBroker {
             ..card
         }
     }
+
+    /// Whether its process takes part in the quorum, which it does before it has registered as a broker.
+    pub(crate) fn is_in_quorum(&self) -> bool {
+        self.state.is_responsive() || (self.state == BrokerState::Starting && self.host_state == BrokerState::Running)
+    }
 }

@@ -1,46 +1,105 @@
-//! The active controller and the voters, as brokers report them.
+//! The active controller, as brokers report it, and the times without one.
 //!
-//! Not here: the details of the quorum (`quorum`).
+//! Not here: the details of the quorum (`quorum_view`).
 
-use super::super::{HostEventDescription, Observer};
-use super::broker::ObservedBroker;
-use kafkarium_engine::observe;
+use super::super::changes::ChangeTracker;
+use super::super::timeline::{HostEventDescription, ObservedTimeline};
+use super::quorum::ObservedQuorumHistory;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{BrokerState, QuorumRoleView, TimelineEventKind};
+use kafkarium_view::TimelineEventKind;
 
-impl Observer {
-    pub(crate) fn update_controller(&mut self) {
-        let leads = |broker: &&ObservedBroker| {
-            broker.state.is_responsive()
-                || (broker.state == BrokerState::Starting && broker.host_state == BrokerState::Running)
-        };
-        let quorum = |broker: &ObservedBroker| {
-            let quorum = broker.quorum.as_ref()?;
-            (quorum.role == observe::QuorumRole::Leader).then_some((quorum.epoch, broker.id))
-        };
-        let found = self.brokers.values().filter(leads).filter_map(quorum).max().map(|(_, broker)| broker);
-        if found == self.controller {
+/// The leader of the metadata quorum, and the quorum's history.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ObservedController {
+    active: Option<BrokerId>,
+    missing_since_ms: Option<u64>,
+    lost_event: Option<CausalEventId>,
+    history: ObservedQuorumHistory,
+}
+
+impl ObservedController {
+    /// A cluster that starts has no controller yet. Whether an attached one has is unknown until a broker reports it.
+    pub(crate) fn new(is_attached: bool) -> ObservedController {
+        ObservedController { missing_since_ms: (!is_attached).then_some(0), ..ObservedController::default() }
+    }
+
+    /// From the fields of a recording.
+    pub(crate) fn restore(
+        active: Option<BrokerId>,
+        missing_since_ms: Option<u64>,
+        lost_event: Option<CausalEventId>,
+        history: ObservedQuorumHistory,
+    ) -> ObservedController {
+        ObservedController { active, missing_since_ms, lost_event, history }
+    }
+
+    /// The active controller that can be reached.
+    pub(crate) fn active(&self) -> Option<BrokerId> {
+        self.active
+    }
+
+    /// Since when the quorum is known to have no leader.
+    pub(crate) fn missing_since_ms(&self) -> Option<u64> {
+        self.missing_since_ms
+    }
+
+    /// The event that there is no controller, while there is none.
+    pub(crate) fn lost_event(&self) -> Option<CausalEventId> {
+        self.lost_event
+    }
+
+    pub(crate) fn history(&self) -> &ObservedQuorumHistory {
+        &self.history
+    }
+
+    pub(crate) fn history_mut(&mut self) -> &mut ObservedQuorumHistory {
+        &mut self.history
+    }
+
+    /// Whether the time of a fencing can be predicted. An attached cluster does not report when heartbeats arrived.
+    pub(crate) fn can_predict_fencing(&self, is_attached: bool) -> bool {
+        self.active.is_some() && !is_attached
+    }
+
+    /// Sets the node that leads the quorum by its own report.
+    pub(crate) fn set_active(
+        &mut self,
+        leader: Option<BrokerId>,
+        is_attached: bool,
+        timeline: &mut ObservedTimeline,
+        changes: &mut ChangeTracker,
+    ) {
+        if leader == self.active {
             return;
         }
-        self.revision += 1;
-        match std::mem::replace(&mut self.controller, found) {
-            _ if found.is_some() => self.on_controller_decision(),
+
+        changes.record_state_change();
+        let before = std::mem::replace(&mut self.active, leader);
+        if leader.is_some() {
+            self.record_present(timeline);
+        } else if !is_attached {
             // A controller that does not answer an attached console may still lead the quorum.
-            Some(before) if !self.is_attached => self.on_controller_missing(Some(before)),
-            _ => {}
+            self.record_missing(before, timeline, changes);
         }
     }
 
     /// The quorum has no leader. `before` was the last one, if that is known.
-    pub fn on_controller_missing(&mut self, before: Option<BrokerId>) {
-        if self.no_controller_since_ms.is_some() {
+    pub(crate) fn record_missing(
+        &mut self,
+        before: Option<BrokerId>,
+        timeline: &mut ObservedTimeline,
+        changes: &mut ChangeTracker,
+    ) {
+        if self.missing_since_ms.is_some() {
             return;
         }
-        self.no_controller_since_ms = Some(self.time.at_ms);
-        self.revision += 1;
+        self.missing_since_ms = Some(timeline.now_ms());
+        changes.record_state_change();
+
         let Some(before) = before else { return };
-        let cause = self.events.ongoing_outage_of(before).map(|event| event.event);
-        self.controller_lost = Some(self.record_host_event(HostEventDescription {
+        let cause = timeline.events().ongoing_outage_of(before).map(|event| event.event);
+        self.lost_event = Some(timeline.record_host_event(HostEventDescription {
             kind: TimelineEventKind::ControllerLost,
             text: format!("no controller: {before} no longer leads"),
             broker: Some(before),
@@ -49,43 +108,11 @@ impl Observer {
         }));
     }
 
-    /// The controller has decided something: there is one, even if it is not known which broker it is.
-    pub fn on_controller_decision(&mut self) {
-        self.no_controller_since_ms = None;
-        if let Some(lost) = self.controller_lost.take() {
-            self.events.end_for_event(lost, self.time.at_ms);
+    /// There is a controller, even if it is not known which node it is.
+    pub(crate) fn record_present(&mut self, timeline: &mut ObservedTimeline) {
+        self.missing_since_ms = None;
+        if let Some(event) = self.lost_event.take() {
+            timeline.end_event(event);
         }
-    }
-
-    /// The active controller that can be reached.
-    pub fn active_controller(&self) -> Option<BrokerId> {
-        self.controller
-    }
-
-    pub(crate) fn quorum_role(&self, broker: &ObservedBroker) -> QuorumRoleView {
-        if self.controller == Some(broker.id) {
-            return QuorumRoleView::Controller;
-        }
-        let is_candidate = broker.state.is_responsive()
-            && broker.quorum.as_ref().is_some_and(|quorum| {
-                matches!(quorum.role, observe::QuorumRole::Candidate | observe::QuorumRole::Prospective)
-            });
-        match (is_candidate, self.voters().contains(&broker.id)) {
-            (true, _) => QuorumRoleView::Candidate,
-            (false, true) => QuorumRoleView::Voter,
-            (false, false) => QuorumRoleView::Observer,
-        }
-    }
-
-    /// The voters of the quorum, by the metadata or, before there is any, by the broker with the newest log.
-    pub(crate) fn voters(&self) -> Vec<BrokerId> {
-        if !self.image.voters.is_empty() {
-            return self.image.voters.keys().copied().collect();
-        }
-        let known = self.brokers.values().filter_map(|broker| broker.quorum.as_ref());
-        known
-            .max_by_key(|quorum| (quorum.epoch, quorum.log_end))
-            .map(|quorum| quorum.voters.clone())
-            .unwrap_or_default()
     }
 }

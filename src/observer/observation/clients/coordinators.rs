@@ -1,23 +1,141 @@
-//! The groups and transactional ids of the coordinators, for completion and forecasts.
+//! What coordinators report: their groups and transactional ids, and the records of share groups.
 //!
 //! Invariant: a broker that is down coordinates nothing; the new coordinator reports its groups again.
 //!
-//! Not here: members, offsets and lag.
+//! Not here: members, offsets and lag (`groups`).
 
-use super::super::Observer;
+use super::super::attached::pseudo_partition_broker;
 use super::super::partition::{BrokerAvailability, LivenessByBroker, liveness_of};
+use super::super::partitions::ObservedPartitions;
+use super::groups::{ObservedGroupLookups, ObservedGroups};
+use super::shares;
 use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::BrokerSnapshot;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{GroupsScreenData, GroupsViewParameters, OpenTransaction, PartitionName, TransactionRow};
+use kafkarium_view::{OpenTransaction, PartitionName, TransactionRow};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The topic that stores groups.
+const GROUPS_TOPIC: &str = "__consumer_offsets";
 /// A transaction that is open for this long moves to the top, in milliseconds.
 const LONG_OPEN_MS: i64 = 1_000;
 
+/// Everything that coordinators report: groups with their histories, transactional ids, and the records of share groups.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ObservedCoordinators {
+    snapshots: CoordinatorSnapshots,
+    groups: ObservedGroups,
+    /// When the offsets of groups were reported, in milliseconds; `None` if every snapshot has them.
+    offsets_reported_at: Option<BTreeMap<Arc<str>, u64>>,
+}
+
+impl ObservedCoordinators {
+    /// From the fields of a recording.
+    pub(crate) fn restore(snapshots: CoordinatorSnapshots, groups: ObservedGroups) -> ObservedCoordinators {
+        ObservedCoordinators { snapshots, groups, offsets_reported_at: None }
+    }
+
+    /// A copy without the data that only the next report needs.
+    pub(crate) fn clone_for_recording(&self) -> ObservedCoordinators {
+        ObservedCoordinators::restore(self.snapshots.clone(), self.groups.clone_for_recording())
+    }
+
+    /// Their approximate size in memory, without the data that they share with others.
+    pub(crate) fn unshared_bytes(&self, other: &ObservedCoordinators) -> usize {
+        self.snapshots.unshared_bytes(&other.snapshots) + self.groups.unshared_bytes(&other.groups)
+    }
+
+    pub(crate) fn snapshots(&self) -> &CoordinatorSnapshots {
+        &self.snapshots
+    }
+
+    pub(crate) fn groups(&self) -> &ObservedGroups {
+        &self.groups
+    }
+
+    pub(crate) fn group_lookups<'a>(
+        &'a self,
+        partitions: &'a ObservedPartitions,
+        liveness: &'a LivenessByBroker,
+    ) -> GroupObservationInputs<'a> {
+        GroupObservationInputs {
+            partitions,
+            liveness,
+            offsets_reported_at: self.offsets_reported_at.as_ref(),
+            coordinated: &self.snapshots,
+        }
+    }
+
+    pub(crate) fn set_offsets_reported_at(&mut self, reported: BTreeMap<Arc<str>, u64>) {
+        self.offsets_reported_at = Some(reported);
+    }
+
+    pub(crate) fn record_rebalance_event(&mut self, group: &str, event: CausalEventId) {
+        self.groups.record_rebalance_event(group, event);
+    }
+
+    /// Stores the lists of a snapshot. [`Self::update_groups`] follows once the partitions are up to date.
+    pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+        self.snapshots.apply_snapshot(snapshot);
+    }
+
+    /// Updates the states and lags of the groups in a snapshot.
+    pub(crate) fn update_groups(
+        &mut self,
+        snapshot: &BrokerSnapshot,
+        partitions: &ObservedPartitions,
+        liveness: &LivenessByBroker,
+    ) {
+        let lookups = GroupObservationInputs {
+            partitions,
+            liveness,
+            offsets_reported_at: self.offsets_reported_at.as_ref(),
+            coordinated: &self.snapshots,
+        };
+        let requested = snapshot.requested_groups.as_deref();
+        self.groups.apply_snapshots(snapshot.broker, snapshot.at.as_millis(), &snapshot.groups, requested, &lookups);
+    }
+}
+
+/// The data that groups need from partitions and coordinators.
+pub(crate) struct GroupObservationInputs<'a> {
+    partitions: &'a ObservedPartitions,
+    liveness: &'a LivenessByBroker,
+    offsets_reported_at: Option<&'a BTreeMap<Arc<str>, u64>>,
+    coordinated: &'a CoordinatorSnapshots,
+}
+
+impl ObservedGroupLookups for GroupObservationInputs<'_> {
+    fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64> {
+        self.partitions.by_name(topic, partition)?.high_watermark
+    }
+
+    fn log_start(&self, topic: &str, partition: i32) -> Option<i64> {
+        let partition = self.partitions.by_name(topic, partition)?;
+        Some(partition.replica_report(partition.state.leader?)?.log_start)
+    }
+
+    fn coordinator(&self, partition: i32) -> Option<BrokerId> {
+        if let Some(broker) = pseudo_partition_broker(partition) {
+            return matches!(self.liveness.get(&broker), Some(BrokerAvailability::Up { .. })).then_some(broker);
+        }
+        self.partitions.by_name(GROUPS_TOPIC, partition)?.reachable_leader(self.liveness)
+    }
+
+    fn offsets_reported_ms(&self, group: &str) -> Option<u64> {
+        self.offsets_reported_at.map(|reported| reported.get(group).copied().unwrap_or(0))
+    }
+
+    fn share_partition_lags(&self, group: &str) -> Vec<shares::SharePartitionLag> {
+        shares::share_partition_lags(self.coordinated, self.partitions, self.liveness, group)
+    }
+}
+
+/// What a forecast needs to know about a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupOverview {
     pub(crate) name: Arc<str>,
@@ -174,47 +292,55 @@ impl CoordinatorSnapshots {
         };
         found.into_iter().take(limit).map(value).collect()
     }
-}
 
-impl Observer {
+    /// The transactional ids whose coordinator is up, each with that broker.
+    fn transactions_with_coordinator<'a>(
+        &'a self,
+        liveness: &'a LivenessByBroker,
+    ) -> impl Iterator<Item = (BrokerId, &'a ObservedTransactionalId)> {
+        let up = self.transactions.iter().filter(|(broker, _)| is_broker_up(liveness, **broker));
+        up.flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)))
+    }
+
     /// A transactional id and its transaction.
-    pub(crate) fn transaction_row(&self, id: &str) -> Option<TransactionRow> {
-        let known = self.coordinated.transactions.iter().filter(|(broker, _)| is_broker_up(&self.liveness, **broker));
-        let mut all = known.flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
-        let (broker, known) = all.find(|(_, known)| *known.id == *id)?;
-        Some(known.to_transaction_row(broker, self.time.wall_ms))
+    pub(crate) fn transaction_row(
+        &self,
+        liveness: &LivenessByBroker,
+        id: &str,
+        wall_ms: i64,
+    ) -> Option<TransactionRow> {
+        let (coordinator, known) = self.transactions_with_coordinator(liveness).find(|(_, known)| *known.id == *id)?;
+        Some(known.to_transaction_row(coordinator, wall_ms))
+    }
+
+    /// The first `count` rows of transactional ids, and the number of all.
+    pub(crate) fn transaction_rows(
+        &self,
+        liveness: &LivenessByBroker,
+        count: usize,
+        wall_ms: i64,
+    ) -> (Vec<TransactionRow>, usize) {
+        let mut all: Vec<_> = self.transactions_with_coordinator(liveness).collect();
+        let total = all.len();
+        sort_and_truncate_transactions(&mut all, count, wall_ms);
+
+        let rows = all.iter().map(|(coordinator, known)| known.to_transaction_row(*coordinator, wall_ms));
+        (rows.collect(), total)
     }
 
     /// The transaction that has been open in a partition for longest, and for how long, in milliseconds.
-    pub(crate) fn oldest_transaction_in(&self, name: &PartitionName) -> Option<(Arc<str>, u64)> {
+    pub(crate) fn oldest_transaction_in(
+        &self,
+        liveness: &LivenessByBroker,
+        name: &PartitionName,
+        wall_ms: i64,
+    ) -> Option<(Arc<str>, u64)> {
         let partition = (Arc::clone(&name.topic), name.partition);
-        let open = self.coordinated.transactions(&self.liveness).filter(|one| one.open_in.contains(&partition));
+        let open = self.transactions(liveness).filter(|one| one.open_in.contains(&partition));
         let oldest = open.min_by_key(|one| one.started_at_ms)?;
-        Some((Arc::clone(&oldest.id), u64::try_from(self.time.wall_ms.saturating_sub(oldest.started_at_ms)).ok()?))
-    }
 
-    /// The groups and transactional ids.
-    pub(crate) fn groups_view(&self, request: &GroupsViewParameters) -> GroupsScreenData {
-        let known = &self.coordinated.transactions;
-        let up = known.iter().filter(|(id, _)| is_broker_up(&self.liveness, **id));
-        let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =
-            up.flat_map(|(id, known)| known.iter().map(move |one| (*id, one))).collect();
-        let transactional_ids = all.len();
-        sort_and_truncate_transactions(&mut all, request.row_count, self.time.wall_ms);
-        let mut view = self.groups.view(request, &self.group_data_source());
-        for member in view.detail.iter_mut().flat_map(|detail| &mut detail.members) {
-            member.measured = self.flows.client_metrics(&member.client, &member.host);
-            member.throttle_ms = self.flows.max_throttle_ms(&member.client, &member.host);
-        }
-        if let Some(detail) = &mut view.detail {
-            self.fill_read_replicas(detail);
-        }
-        self.fill_share_partitions(&mut view);
-        GroupsScreenData {
-            transactions: all.iter().map(|(id, one)| one.to_transaction_row(*id, self.time.wall_ms)).collect(),
-            transactional_ids,
-            ..view
-        }
+        let open_for_ms = u64::try_from(wall_ms.saturating_sub(oldest.started_at_ms)).ok()?;
+        Some((Arc::clone(&oldest.id), open_for_ms))
     }
 }
 

@@ -4,12 +4,11 @@
 //!
 //! Not here: which replica is the nearest (`engine/api/fetch`).
 
-use super::super::Observer;
 use super::super::partition::ObservedPartition;
+use super::ClientReader;
 use crate::pipelines::client_traffic::ObservedClient;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{CausalExplanationStep, FollowerFetchConsumer, GroupDetail, GroupMember, TimelineEventKind};
-use std::collections::BTreeMap;
+use kafkarium_view::{FollowerFetchConsumer, GroupDetail, GroupMember};
 
 /// The follower that a client reads a partition from, if it is one.
 fn follower_serving_client(client: &ObservedClient, partition: &ObservedPartition) -> Option<BrokerId> {
@@ -17,10 +16,10 @@ fn follower_serving_client(client: &ObservedClient, partition: &ObservedPartitio
     client.follower_for(partition.id, state.leader_epoch).filter(|broker| state.leader != Some(*broker))
 }
 
-impl Observer {
+impl ClientReader<'_> {
     /// The consumers that read a partition from a follower, by client.
     pub(crate) fn follower_fetch_consumers(&self, partition: &ObservedPartition) -> Vec<FollowerFetchConsumer> {
-        let readers = self.flows.clients().filter_map(|(key, client)| {
+        let readers = self.traffic.clients().filter_map(|(key, client)| {
             let broker = follower_serving_client(client, partition)?;
             let rack = self.image.brokers.get(&broker).and_then(|broker| broker.rack.as_deref()).map(str::to_owned);
             let client = key.client_id.clone();
@@ -32,36 +31,12 @@ impl Observer {
 
     /// Adds the followers that members read from to the partitions of a group.
     pub(super) fn fill_read_replicas(&self, group: &mut GroupDetail) {
-        let clients = |member: &GroupMember| self.flows.by_id_and_host(&member.client, &member.host).collect();
+        let clients = |member: &GroupMember| self.traffic.by_id_and_host(&member.client, &member.host).collect();
         let members: Vec<Vec<&ObservedClient>> = group.members.iter().map(clients).collect();
         for one in &mut group.partitions {
             let Some(owners) = one.owner.and_then(|owner| members.get(owner)) else { continue };
             let Some(partition) = self.partitions.by_name(&one.name.topic, one.name.partition) else { continue };
             one.follower = owners.iter().find_map(|client| follower_serving_client(client, partition));
         }
-    }
-
-    /// The same as sentences, one for each follower.
-    pub(crate) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<CausalExplanationStep> {
-        let mut by_broker: BTreeMap<BrokerId, (Vec<String>, Option<String>)> = BTreeMap::new();
-        for reader in self.follower_fetch_consumers(partition) {
-            let (names, rack) = by_broker.entry(reader.broker).or_default();
-            names.push(reader.client.to_string());
-            *rack = reader.rack;
-        }
-        let step = |(broker, (names, rack)): (BrokerId, (Vec<String>, Option<String>))| {
-            let rack = rack.map(|rack| format!(" of rack {rack}")).unwrap_or_default();
-            let reads = if names.len() == 1 { "reads" } else { "read" };
-            let names = names.join(", ");
-            let text =
-                format!("{names} {reads} {} from broker {broker}, the replica{rack} (client.rack).", partition.name);
-            CausalExplanationStep {
-                at_ms: self.time.at_ms,
-                kind: TimelineEventKind::GroupStable,
-                text,
-                expected: false,
-            }
-        };
-        by_broker.into_iter().map(step).collect()
     }
 }

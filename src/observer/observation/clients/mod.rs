@@ -5,5 +5,70 @@
 pub(super) mod coordinators;
 mod follower_fetch;
 pub mod groups;
-pub(super) mod pipelines;
+mod pipelines;
+mod reader;
 pub mod shares;
+
+pub use reader::AttachedGroupLag;
+pub(super) use reader::ClientReader;
+
+use crate::client_errors::ClientErrorLog;
+use crate::pipelines::client_traffic::ObservedClientTraffic;
+
+/// The period over which rates are averaged, in milliseconds.
+const RATE_WINDOW_MS: u64 = 1_000;
+
+/// What the brokers have counted of their clients. The groups of these are in [`coordinators::ObservedCoordinators`].
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ObservedClients {
+    traffic: ObservedClientTraffic,
+    errors: ClientErrorLog,
+    is_without_quotas: bool,
+}
+
+impl ObservedClients {
+    /// From the fields of a recording.
+    pub(crate) fn restore(
+        traffic: ObservedClientTraffic,
+        errors: ClientErrorLog,
+        is_without_quotas: bool,
+    ) -> ObservedClients {
+        ObservedClients { traffic, errors, is_without_quotas }
+    }
+
+    /// The clients that write and read.
+    pub(crate) fn traffic(&self) -> &ObservedClientTraffic {
+        &self.traffic
+    }
+
+    pub(crate) fn traffic_mut(&mut self) -> &mut ObservedClientTraffic {
+        &mut self.traffic
+    }
+
+    pub(crate) fn errors(&self) -> &ClientErrorLog {
+        &self.errors
+    }
+
+    pub(crate) fn set_errors(&mut self, errors: ClientErrorLog) {
+        self.errors = errors;
+    }
+
+    /// Whether an attached cluster has reported that it has no client quota.
+    pub(crate) fn is_without_quotas(&self) -> bool {
+        self.is_without_quotas
+    }
+
+    pub(crate) fn set_without_quotas(&mut self, is_without_quotas: bool) {
+        self.is_without_quotas = is_without_quotas;
+    }
+
+    /// Whether they have been counted for long enough to know their rates.
+    pub(crate) fn has_rates(&self, now_ms: u64) -> bool {
+        self.traffic.counted_since_ms().is_some_and(|since_ms| since_ms + RATE_WINDOW_MS <= now_ms)
+    }
+
+    /// Their approximate size in memory, without the data that they share with others.
+    pub(crate) fn unshared_bytes(&self, other: &ObservedClients) -> usize {
+        self.traffic.unshared_bytes(&other.traffic) + self.errors.unshared_bytes(&other.errors)
+    }
+}

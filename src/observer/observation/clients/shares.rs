@@ -2,8 +2,9 @@
 //!
 //! Invariant: only reports of the current leader are used.
 
+use super::super::ObservedPartitions;
 use super::super::partition::{LivenessByBroker, ObservedPartition};
-use super::super::{ObservedPartitions, Observer};
+use super::ClientReader;
 use super::coordinators::CoordinatorSnapshots;
 use crate::observation::partition::{BrokerAvailability, liveness_of};
 use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
@@ -13,12 +14,12 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
 use std::collections::BTreeMap;
 
-impl Observer {
+impl ClientReader<'_> {
     /// Adds the records of share groups to the groups in view.
     pub(super) fn fill_share_partitions(&self, view: &mut GroupsScreenData) {
         let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share_group()) else { return };
-        detail.shared = share_partitions(&self.coordinated, &self.partitions, &self.liveness, &detail.name);
-        for one in share_partition_lags(&self.coordinated, &self.partitions, &self.liveness, &detail.name) {
+        detail.shared = share_partitions(self.coordinated, self.partitions, self.liveness, &detail.name);
+        for one in share_partition_lags(self.coordinated, self.partitions, self.liveness, &detail.name) {
             // It may have no reader at the moment.
             if !detail.partitions.iter().any(|partition| partition.name == one.name) {
                 detail
@@ -31,7 +32,7 @@ impl Observer {
 
     /// The statistics of a share group for predicates; `None` if no leader reports it.
     pub(crate) fn share_group_stats(&self, group: &str) -> Option<ShareRecordCounts> {
-        sum_share_stats(&share_partitions(&self.coordinated, &self.partitions, &self.liveness, group))
+        sum_share_stats(&share_partitions(self.coordinated, self.partitions, self.liveness, group))
     }
 }
 

@@ -2,10 +2,10 @@
 //!
 //! Invariant: an error that clients retry is no diagnosis of its own while a broker, disk or link explains it.
 
-use super::super::Observer;
 use super::super::partition::ObservedPartition;
+use super::Diagnoser;
 use super::certain_diagnosis;
-use crate::client_errors::{ClientErrorLog, SERIES_GAP_MS};
+use crate::client_errors::SERIES_GAP_MS;
 use kafkarium_base::format::{format_counted_noun, format_duration};
 use kafkarium_command::values::join_ids;
 use kafkarium_view::{
@@ -26,15 +26,7 @@ fn has_repeated(error: &ClientError) -> bool {
     error.count >= REPEATS_MIN && error.last_ms >= error.first_ms + REPEAT_MS
 }
 
-impl Observer {
-    /// Replaces the errors of clients by the host's newest.
-    pub fn set_client_errors(&mut self, errors: ClientErrorLog) {
-        // The ages of listed errors change too.
-        self.progress +=
-            u64::from(errors.series.last().is_some_and(|one| self.time.at_ms < one.last_ms + 2 * SERIES_GAP_MS));
-        self.client_errors = errors;
-    }
-
+impl Diagnoser<'_> {
     /// The recent errors of clients: first those that are a problem, then by client.
     pub(in crate::observation) fn recent_client_errors(&self) -> Vec<ClientError> {
         let is_listed = |error: &&ClientError| match error.key.kind.meaning().severity {
@@ -51,7 +43,7 @@ impl Observer {
 
     fn has_recovered(&self, error: &ClientError) -> bool {
         let ClientErrorResource::Topic(topic) = &error.key.resource else { return false };
-        let transfer_ms = |id| self.flows.last_transfer_ms(&error.key.client, id);
+        let transfer_ms = |id| self.traffic.last_transfer_ms(&error.key.client, id);
         self.time.at_ms >= error.last_ms + REPEAT_MS
             && self.image.topic_ids.get(&**topic).copied().and_then(transfer_ms) > Some(error.last_ms)
     }
@@ -73,7 +65,7 @@ impl Observer {
             ClientErrorResource::Topic(topic) => self.partitions.by_name(topic, error.partition?),
             _ => None,
         });
-        found.extend(failing.chain(self.unhealthy_partitions()).find_map(|one| self.diagnose_min_isr(one)));
+        found.extend(failing.chain(self.partitions.worst_first()).find_map(|one| self.diagnose_min_isr(one)));
         found.extend(self.diagnose_slow_client_links());
         let is_explained = !found.is_empty();
         for error in errors.iter().filter(|error| self.is_problem(error)) {
@@ -105,7 +97,7 @@ impl Observer {
         partition: &ObservedPartition,
     ) -> Option<ClusterProblemDiagnosis> {
         let ObservedPartition { name, state, min_isr, .. } = partition;
-        if self.write_state(partition) != PartitionWriteState::NotEnoughReplicas {
+        if partition.write_state(self.brokers) != PartitionWriteState::NotEnoughReplicas {
             return None;
         }
         let symptom = format!("{name} refuses writes with acks=all.");

@@ -1,8 +1,8 @@
 //! Diagnoses brokers, disks and links: from the states of processes and from measurements, or else from offsets and ISRs alone.
 
-use super::super::Observer;
 use super::super::broker::ObservedBroker;
 use super::super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
+use super::Diagnoser;
 use super::certain_diagnosis;
 use super::io_anomalies::{DiskOrNetworkAnomaly, DiskOrNetworkAnomalyKind, MonitoredDiskOrLink};
 use kafkarium_base::format::format_duration;
@@ -14,14 +14,14 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How long a diagnosis outlasts its symptom, in milliseconds: with a slow disk or link, stalls come and go.
 const SYMPTOM_RETENTION_MS: u64 = 3_000;
 
-impl Observer {
+impl Diagnoser<'_> {
     /// The causes of the cluster's problems, the most severe first.
     pub(in crate::observation) fn cluster_diagnoses(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found: Vec<ClusterProblemDiagnosis> =
-            self.brokers.values().filter_map(|one| self.diagnose_broker_process(one)).collect();
+            self.brokers.iter().filter_map(|one| self.diagnose_broker_process(one)).collect();
         found.extend(self.diagnose_full_disks());
         found.extend(self.diagnose_io_anomalies());
-        found.extend(self.disk_loss_view().map(|loss| {
+        found.extend(self.brokers.disk_losses().view(self.partitions, self.time.at_ms).map(|loss| {
             let broker = loss.broker;
             let name = loss.name;
             let symptom = format!("{name} lacks records on broker {broker}.");
@@ -29,7 +29,7 @@ impl Observer {
             let suspects = vec![FaultSuspect::Disk { broker }];
             certain_diagnosis(DiagnosisCause::DiskDamaged, suspects, symptom, summary, self.time.at_ms)
         }));
-        found.extend(self.brokers.values().filter_map(|one| self.diagnose_catch_up(one)));
+        found.extend(self.brokers.iter().filter_map(|one| self.diagnose_catch_up(one)));
         found.extend(self.diagnose_unexplained_partition(&found));
         found.sort_by_key(|diagnosis| diagnosis.cause);
         found
@@ -71,21 +71,20 @@ impl Observer {
     /// Adds the links whose failure an attached console cannot tell from that of the node.
     fn add_link_suspects(&self, diagnosis: &mut ClusterProblemDiagnosis, known: &ObservedBroker) {
         let broker = known.id;
-        let reaches_cluster =
-            self.brokers.values().any(|other| !other.is_controller_only && other.state.is_responsive());
+        let reaches_cluster = self.brokers.iter().any(|other| !other.is_controller_only && other.state.is_responsive());
         let is_fenced = self.image.brokers.get(&broker).is_none_or(|registered| registered.fenced);
         if known.is_controller_only {
             // Only the active controller reports it.
             diagnosis
                 .suspects
-                .extend(self.controller.filter(|id| *id != broker).map(|id| FaultSuspect::link(broker, id)));
+                .extend(self.controller.active().filter(|id| *id != broker).map(|id| FaultSuspect::link(broker, id)));
         } else if !reaches_cluster {
             // The metadata is old.
             diagnosis.suspects.push(FaultSuspect::ClientLink { broker });
-        } else if self.no_controller_since_ms.is_some() {
+        } else if self.controller.missing_since_ms().is_some() {
             diagnosis
                 .suspects
-                .extend((!self.refusing_brokers.contains(&broker)).then_some(FaultSuspect::ClientLink { broker }));
+                .extend((!self.brokers.refusing().contains(&broker)).then_some(FaultSuspect::ClientLink { broker }));
             diagnosis.details.extend(
                 (!is_fenced).then(|| "The metadata still lists it, because no controller can fence it.".to_owned()),
             );
@@ -103,13 +102,8 @@ impl Observer {
         diagnosis.is_certain = false;
     }
 
-    /// The running brokers whose disk has no space for records.
-    pub fn brokers_with_full_disk(&self) -> Vec<BrokerId> {
-        self.brokers.values().filter(|known| known.has_full_disk()).map(|known| known.id).collect()
-    }
-
     fn diagnose_full_disks(&self) -> Option<ClusterProblemDiagnosis> {
-        let brokers = self.brokers_with_full_disk();
+        let brokers = self.brokers.with_full_disk();
         let summary = match brokers[..] {
             [] => return None,
             [broker] => format!("Broker {broker}'s disk is full."),
@@ -124,7 +118,9 @@ impl Observer {
 
     fn diagnose_catch_up(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
         let broker = known.id;
-        let symptom = self.partition_symptom(known.is_back.then(|| self.partition_to_catch_up(broker))??);
+        let symptom = self.partition_symptom(
+            known.is_back.then(|| self.partitions.find_to_catch_up(broker, self.io, self.is_attached))??,
+        );
         let fetches = if self.is_attached { "has to fetch" } else { "fetches" };
         let summary = format!("Broker {broker} is back, and {fetches} what it missed.");
         let suspects = vec![FaultSuspect::Broker { broker }];
@@ -135,7 +131,7 @@ impl Observer {
     pub(super) fn diagnose_io_anomalies(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found = Vec::new();
         let mut links: BTreeMap<DiagnosisCause, Vec<(BrokerId, BrokerId, &DiskOrNetworkAnomaly)>> = BTreeMap::new();
-        for (device, anomaly) in &self.io.anomalies {
+        for (device, anomaly) in self.io.anomalies() {
             let is_recent = |(at_ms, _): &&(u64, String)| self.time.at_ms < at_ms + SYMPTOM_RETENTION_MS;
             let Some((_, symptom)) = anomaly.symptom.as_ref().filter(is_recent) else { continue };
             let mut add = |cause, suspect, summary| {
@@ -143,8 +139,11 @@ impl Observer {
             };
             match (*device, anomaly.kind) {
                 (MonitoredDiskOrLink::Disk(broker), DiskOrNetworkAnomalyKind::Slow(took_ms)) => {
-                    let summary =
-                        format!("{:#}'s disk takes {} for a write.", self.node_name(broker), format_duration(took_ms));
+                    let summary = format!(
+                        "{:#}'s disk takes {} for a write.",
+                        self.brokers.name_of(broker),
+                        format_duration(took_ms)
+                    );
                     add(DiagnosisCause::SlowDisk, FaultSuspect::Disk { broker }, summary);
                 }
                 (MonitoredDiskOrLink::Disk(_), _) => {}
@@ -169,16 +168,16 @@ impl Observer {
     /// The worst partition that no diagnosis explains, with everything that its offsets and its ISR leave possible.
     fn diagnose_unexplained_partition(&self, found: &[ClusterProblemDiagnosis]) -> Option<ClusterProblemDiagnosis> {
         // The ISRs that an attached console gets may be old.
-        if self.is_attached && self.no_controller_since_ms.is_some() {
+        if self.is_attached && self.controller.missing_since_ms().is_some() {
             return None;
         }
         let is_explained = |partition: &ObservedPartition| {
-            let blocking = partition.blocking_broker(partition.counted.severity, &self.liveness);
-            let is_down = |id: &BrokerId| !matches!(liveness_of(&self.liveness, *id), BrokerAvailability::Up { .. });
+            let blocking = partition.blocking_broker(partition.counted.severity, self.liveness);
+            let is_down = |id: &BrokerId| !matches!(liveness_of(self.liveness, *id), BrokerAvailability::Up { .. });
             partition.state.leader.iter().chain(&blocking).any(is_down)
                 || found.iter().any(|one| blocking.is_none_or(|broker| one.involves_broker(broker)))
         };
-        let partition = self.unhealthy_partitions().find(|partition| !is_explained(partition))?;
+        let partition = self.partitions.worst_first().find(|partition| !is_explained(partition))?;
         let state = &partition.state;
         let symptom = self.partition_symptom(partition);
         let out_of_sync: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| !state.isr.contains(id)).collect();
@@ -195,8 +194,11 @@ impl Observer {
             brokers.iter().map(|broker| FaultSuspect::Broker { broker: *broker }).collect();
         for broker in brokers {
             // A replica needs its leader, and the controller to stay unfenced.
-            let peers =
-                self.leaders_of_lagging_replicas(*broker).into_iter().chain(state.leader).chain(self.controller);
+            let peers = self
+                .leaders_of_lagging_replicas(*broker)
+                .into_iter()
+                .chain(state.leader)
+                .chain(self.controller.active());
             suspects.extend(peers.filter(|peer| peer != broker).map(|peer| FaultSuspect::link(*broker, peer)));
         }
         let summary = match self.is_attached {
@@ -211,7 +213,7 @@ impl Observer {
 
     /// The leaders of the partitions in which a broker's replica is out of sync.
     fn leaders_of_lagging_replicas(&self, broker: BrokerId) -> BTreeSet<BrokerId> {
-        let states = self.unhealthy_partitions().map(|partition| &partition.state);
+        let states = self.partitions.worst_first().map(|partition| &partition.state);
         let missing = states.filter(|state| state.replicas.contains(&broker) && !state.isr.contains(&broker));
         missing.filter_map(|state| state.leader).collect()
     }

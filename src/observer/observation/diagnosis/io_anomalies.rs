@@ -20,6 +20,8 @@ const SILENT_MS: u64 = 200;
 const CURRENT_MS: u64 = 3_000;
 /// A link loses messages if this many are missing within [`CURRENT_MS`] of each other: a reset loses one.
 const LOST_MIN: u64 = 2;
+/// A link to clients is down once a frame has waited on it for this long, in milliseconds.
+const CLIENT_FRAME_TIMEOUT_MS: u64 = 1_000;
 
 /// A disk, or one direction of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -83,7 +85,7 @@ struct ObservedLinkDeliveryState {
 /// Compares the measurements of brokers, and keeps the anomalies that last.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct BrokerIoAnomalyDetector {
-    pub(super) anomalies: BTreeMap<MonitoredDiskOrLink, DiskOrNetworkAnomaly>,
+    anomalies: BTreeMap<MonitoredDiskOrLink, DiskOrNetworkAnomaly>,
     #[serde(skip)]
     reports: BTreeMap<BrokerId, BrokerIoReport>,
     #[serde(skip)]
@@ -126,12 +128,26 @@ impl BrokerIoAnomalyDetector {
         self.reports.insert(id, BrokerIoReport { running_since_ms, metrics: metrics.clone() });
     }
 
+    /// Judges the network between clients and a broker by the oldest frame that has not arrived.
+    pub(crate) fn judge_client_link(&mut self, broker: BrokerId, undelivered_since_ms: Option<u64>, now_ms: u64) {
+        let silent_since_ms = undelivered_since_ms.filter(|since_ms| now_ms >= since_ms + CLIENT_FRAME_TIMEOUT_MS);
+        let anomaly = silent_since_ms.map(|since_ms| (DiskOrNetworkAnomalyKind::Silent, since_ms));
+        self.set_anomaly(MonitoredDiskOrLink::ClientLink(broker), anomaly);
+    }
+
+    /// Notes what users notice of an anomaly now.
+    pub(crate) fn record_symptom(&mut self, device: MonitoredDiskOrLink, symptom: String, now_ms: u64) {
+        if let Some(anomaly) = self.anomalies.get_mut(&device) {
+            anomaly.symptom = Some((now_ms, symptom));
+        }
+    }
+
+    pub(super) fn anomalies(&self) -> &BTreeMap<MonitoredDiskOrLink, DiskOrNetworkAnomaly> {
+        &self.anomalies
+    }
+
     /// Sets the anomaly of a device with its start, or ends it.
-    pub(super) fn set_anomaly(
-        &mut self,
-        device: MonitoredDiskOrLink,
-        anomaly: Option<(DiskOrNetworkAnomalyKind, u64)>,
-    ) {
+    fn set_anomaly(&mut self, device: MonitoredDiskOrLink, anomaly: Option<(DiskOrNetworkAnomalyKind, u64)>) {
         match anomaly {
             Some((kind, since_ms)) => {
                 self.anomalies.entry(device).or_insert(DiskOrNetworkAnomaly { kind, since_ms, symptom: None }).kind =

@@ -3,9 +3,9 @@
 //! Invariants: the consumer's own work is invisible, so it is the cause only if no other one fits. All numbers come from the
 //! group's lag history, as do those of the Groups and Pipelines screens.
 
-use super::super::Observer;
 use super::super::coordinators::format_member_count;
 use super::super::groups::{COMMIT_DELAY_MS, MARKERS_MAX, PartitionLagTrend, REBALANCES_MIN, REBALANCES_WINDOW_MS};
+use super::Diagnoser;
 use super::certain_diagnosis;
 use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_protocol::ids::BrokerId;
@@ -59,7 +59,7 @@ fn format_number(value: u64) -> String {
     format_thousands(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
-impl Observer {
+impl Diagnoser<'_> {
     /// The selected group if it falls behind, else the worst one that does and is not idle.
     pub(in crate::observation) fn lagging_group_for(
         &self,
@@ -81,7 +81,7 @@ impl Observer {
         count: usize,
         known: Option<&GroupLagDiagnosis>,
     ) -> GroupSummaries {
-        let mut groups = self.groups.summaries(count, self.time.at_ms, &self.group_data_source());
+        let mut groups = self.groups.summaries(count, self.time.at_ms, &self.clients.group_lookups());
         // Between two rare commits, the fetches show better how far a group is.
         for group in groups.rows.iter_mut().filter(|group| group.behind_ms > Some(COMMIT_DELAY_MS)) {
             if matches!(group.trend, GroupLagTrend::KeepsUp | GroupLagTrend::AwaitsCommit)
@@ -109,7 +109,7 @@ impl Observer {
         partitions.sort_by_key(|trend| (!trend.is_behind(), std::cmp::Reverse(trend.lag)));
         let behind_count = partitions.iter().filter(|trend| trend.is_behind()).count().max(1).min(partitions.len());
         let group =
-            LaggingGroup { detail: self.groups.detail(name, &self.group_data_source())?, partitions, behind_count };
+            LaggingGroup { detail: self.groups.detail(name, &self.clients.group_lookups())?, partitions, behind_count };
         let lag: u64 = group.partitions.iter().map(|trend| trend.lag).sum();
         let behind_ms = group.partitions.iter().map(|trend| trend.behind_ms).collect::<Option<Vec<u64>>>();
         let behind_ms = behind_ms.and_then(|all| all.into_iter().max());
@@ -185,13 +185,13 @@ impl Observer {
         assignments.peek().is_some()
             && assignments.all(|(member, topic)| {
                 let topic = self.image.topic_ids.get(topic.as_str());
-                let timestamp_ms = topic.and_then(|id| self.flows.last_fetched_timestamp_ms(group, member, *id));
+                let timestamp_ms = topic.and_then(|id| self.traffic.last_fetched_timestamp_ms(group, member, *id));
                 timestamp_ms.is_some_and(|ms| self.time.wall_ms.abs_diff(ms) < FETCH_DELAY_MAX_MS)
             })
     }
 
     fn leader_of(&self, trend: &PartitionLagTrend) -> Option<BrokerId> {
-        self.partitions.by_name(&trend.name.topic, trend.name.partition)?.reachable_leader(&self.liveness)
+        self.partitions.by_name(&trend.name.topic, trend.name.partition)?.reachable_leader(self.liveness)
     }
 
     /// A partition that the group has not read to its end, and that has had no leader for longer than an election takes.
@@ -242,7 +242,7 @@ impl Observer {
     fn quota_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         let members = group.detail.members.iter();
         let (wait_ms, client) =
-            members.map(|one| (self.flows.max_throttle_ms(&one.client, &one.host), &one.client)).max()?;
+            members.map(|one| (self.traffic.max_throttle_ms(&one.client, &one.host), &one.client)).max()?;
         let summary = format!("A quota makes {client} wait up to {} after a request.", format_duration(wait_ms));
         let suspect = FaultSuspect::Quota { group: Arc::clone(&group.detail.name) };
         (wait_ms > 0).then_some((DiagnosisCause::Quota, vec![suspect], summary))
@@ -252,7 +252,10 @@ impl Observer {
     /// the commits have to stop when the transaction begins.
     fn open_transaction_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
         group.partitions_falling_behind().iter().find_map(|trend| {
-            let (id, open_ms) = self.oldest_transaction_in(&trend.name).filter(|(_, ms)| *ms >= COMMIT_DELAY_MS)?;
+            let (id, open_ms) = self
+                .coordinated
+                .oldest_transaction_in(self.liveness, &trend.name, self.time.wall_ms)
+                .filter(|(_, ms)| *ms >= COMMIT_DELAY_MS)?;
             let waits = if self.is_attached {
                 trend.behind_ms.is_none_or(|behind_ms| behind_ms + COMMIT_DELAY_MS >= open_ms) && !trend.is_advancing
             } else {

@@ -1,6 +1,6 @@
 //! `broker metrics`: the measurements of disks and links that a diagnosis judges, without the judgement.
 
-use super::super::Observer;
+use super::Diagnoser;
 use crate::client_errors::SERIES_GAP_MS;
 use kafkarium_command::Reply;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
@@ -38,7 +38,7 @@ struct LastPeerMessageAge {
     is_outdated: bool,
 }
 
-impl Observer {
+impl Diagnoser<'_> {
     /// The measurements of every broker that reports some.
     pub(super) fn broker_measurements(&self) -> Vec<BrokerIoTimings> {
         let age = |at_ms: u64| self.time.at_ms.saturating_sub(at_ms);

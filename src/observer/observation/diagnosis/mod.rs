@@ -16,7 +16,19 @@ mod symptoms;
 pub(super) use io_anomalies::BrokerIoAnomalyDetector;
 
 use super::Observer;
+use crate::client_errors::ClientErrorLog;
+use crate::observation::ObservedClusterInfo;
+use crate::observation::brokers::ObservedBrokers;
+use crate::observation::brokers::controller::ObservedController;
+use crate::observation::clients::ClientReader;
+use crate::observation::coordinators::CoordinatorSnapshots;
+use crate::observation::groups::ObservedGroups;
+use crate::observation::partition::LivenessByBroker;
+use crate::observation::partitions::ObservedPartitions;
+use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_command::Reply;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_view::ClusterTime;
 use kafkarium_view::assessment::{Finding, Problem};
 use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 use measurements::{BrokerIoTimings, measurements_reply};
@@ -73,14 +85,53 @@ impl ClusterDiagnosisReport {
     }
 }
 
-impl Observer {
-    /// The causes of all present problems.
-    pub fn diagnosis_report(&self) -> ClusterDiagnosisReport {
+/// Finds causes in what is observed. It has no reference to the injected faults.
+pub(crate) struct Diagnoser<'a> {
+    setup: &'a ObservedClusterInfo,
+    is_attached: bool,
+    time: ClusterTime,
+    brokers: &'a ObservedBrokers,
+    liveness: &'a LivenessByBroker,
+    io: &'a BrokerIoAnomalyDetector,
+    controller: &'a ObservedController,
+    image: &'a MetadataImage,
+    partitions: &'a ObservedPartitions,
+    coordinated: &'a CoordinatorSnapshots,
+    groups: &'a ObservedGroups,
+    traffic: &'a ObservedClientTraffic,
+    client_errors: &'a ClientErrorLog,
+    is_without_quotas: bool,
+    clients: ClientReader<'a>,
+}
+
+impl<'a> Diagnoser<'a> {
+    pub(crate) fn new(observer: &'a Observer) -> Diagnoser<'a> {
+        Diagnoser {
+            setup: observer.host.setup(),
+            is_attached: observer.host.is_attached(),
+            time: observer.timeline.time(),
+            brokers: &observer.brokers,
+            liveness: observer.brokers.liveness(),
+            io: observer.brokers.io(),
+            controller: &observer.controller,
+            image: observer.metadata.image(),
+            partitions: &observer.partitions,
+            coordinated: observer.coordinators.snapshots(),
+            groups: observer.coordinators.groups(),
+            traffic: observer.clients.traffic(),
+            client_errors: observer.clients.errors(),
+            is_without_quotas: observer.clients.is_without_quotas(),
+            clients: ClientReader::new(observer),
+        }
+    }
+
+    /// The causes of all present problems. `findings` are those of a view.
+    pub(super) fn report(&self, mut findings: Vec<Finding>) -> ClusterDiagnosisReport {
         let lagging =
             self.groups.lagging_group_names(GROUPS_MAX, self.partitions.health_counts().no_leader > 0, self.time.at_ms);
         let groups: Vec<_> = lagging.iter().filter_map(|name| self.diagnose_lag(name)).collect();
         // A view has only the worst group.
-        let mut findings = self.findings();
+
         findings.retain(|finding| match &finding.problem {
             Problem::GroupLag(_) => false,
             Problem::GroupStuck(stuck) => groups.iter().all(|one| one.group != stuck.name),

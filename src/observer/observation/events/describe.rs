@@ -6,8 +6,9 @@
 //! Not here: the ring buffer (`event_ring`).
 
 use super::super::partition::{BrokerAvailability, EventIdAndTime, liveness_of};
-use super::super::partitions::failover_counts::{count_election, count_isr_change};
-use super::super::{LedgerReport, Observer};
+
+use super::super::Observer;
+use super::super::disk_loss::ObservedDiskRecordLoss;
 use super::event_ring::NewClusterEvent;
 use kafkarium_base::format::{format_counted_noun, format_thousands};
 use kafkarium_command::access::AclResource;
@@ -77,15 +78,14 @@ impl Observer {
     /// Applies an event of a broker. Only events without an entry may be missing; for others, call [`Observer::record_event_gap`].
     pub fn apply_event(&mut self, event: &BrokerEvent) {
         let at_ms = event.at.as_millis();
-        if !self.is_attached {
-            let checked = self.rules.check_event(event);
-            self.record_invariant_result(checked);
+        if !self.host.is_attached() {
+            self.rules.check_event(event, &mut self.timeline);
         }
         let cause = event.cause.or_else(|| self.infer_cause(&event.kind));
         let event_ref = EventIdAndTime { at_ms, event: event.id };
         let line = match &event.kind {
             EventKind::Appended { .. } | EventKind::HighWatermark { .. } | EventKind::MetadataCommitted { .. } => {
-                self.progress += 1;
+                self.changes.record_number_change();
                 return;
             }
             EventKind::LeaderElected { partition, leader, leader_epoch, reason } => {
@@ -102,7 +102,7 @@ impl Observer {
                 None
             }
             EventKind::Truncated { partition, from, to, reason } => {
-                self.xray.record_truncation(event.id.broker, *partition, *from, *to, at_ms);
+                self.log_details.record_truncation(event.id.broker, *partition, *from, *to, at_ms);
                 // Other replicas have the records after a damaged range.
                 let is_repair = *reason == TruncationReason::Damaged;
                 if is_repair { None } else { self.on_truncated(event.id.broker, *partition, from - to) }
@@ -128,7 +128,7 @@ impl Observer {
             EventKind::KafkaDiffers { partition, difference } => self.describe_difference(*partition, *difference),
             EventKind::Group(payload) => self.on_group_event(event.id, payload),
             EventKind::QuorumRole { from, to, epoch, .. } => {
-                self.quorum.on_role_change(event.id, at_ms, *from, *to, *epoch);
+                self.controller.history_mut().on_role_change(event.id, at_ms, *from, *to, *epoch);
                 self.on_broker_event(event.id, at_ms, &event.kind)
             }
             EventKind::AuthenticationFailed { host, user, error, .. } => {
@@ -144,11 +144,11 @@ impl Observer {
     fn record_event(&mut self, event: &BrokerEvent, cause: Option<CausalEventId>, line: Option<EventDescription>) {
         let at_ms = event.at.as_millis();
         let Some(EventDescription { kind, text, broker, partition, is_ongoing }) = line else {
-            self.events.link_cause(event.id, cause);
+            self.timeline.events_mut().link_cause(event.id, cause);
             return;
         };
         let new = NewClusterEvent { event: event.id, cause, at_ms, kind, text, broker, partition, is_ongoing };
-        self.events.add_with_source(new, Some(&event.kind));
+        self.timeline.events_mut().add_with_source(new, Some(&event.kind));
     }
 
     fn describe_difference(&self, id: PartitionId, difference: FailoverDifference) -> Option<EventDescription> {
@@ -168,22 +168,32 @@ impl Observer {
 
     /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.
     fn describe_login_failure(&self, broker: BrokerId, at_ms: u64, text: String) -> Option<EventDescription> {
-        let mut recent = self.events.of_kind_since(TimelineKind::Access, at_ms.saturating_sub(60_000));
+        let mut recent = self.timeline.events().of_kind_since(TimelineKind::Access, at_ms.saturating_sub(60_000));
         let is_repeated = recent.any(|entry| entry.text() == text);
         (!is_repeated).then(|| EventDescription::new(TimelineKind::Access, text).with_broker(broker))
     }
 
     /// The line for records that a disk has lost, or that the broker has again.
     fn on_log_damage(&mut self, event: &BrokerEvent) -> Option<EventDescription> {
+        let at_ms = self.timeline.now_ms();
+        let disk_loss = |from, until, is_certain| ObservedDiskRecordLoss {
+            at_ms,
+            event: event.id,
+            from,
+            until,
+            is_certain,
+            is_permanent: false,
+        };
+
         match &event.kind {
             EventKind::LogDamaged { partition, from, until, is_certain, reason } => {
-                self.record_disk_loss(event.id, *partition, *from, *until, *is_certain, false);
+                self.brokers.disk_losses_mut().record(*partition, disk_loss(*from, *until, *is_certain));
                 let lacks = if *is_certain { "lacks" } else { "may lack" };
                 let text = format!("{lacks} {}: {reason}", format_offset_range(*from, *until));
                 Some(self.describe_log_damage(event.id.broker, *partition, TimelineKind::DiskFault, &text))
             }
             EventKind::LogRepaired { partition } => {
-                self.clear_disk_loss(event.id.broker, *partition);
+                self.brokers.disk_losses_mut().clear(event.id.broker, *partition);
                 Some(self.describe_log_damage(
                     event.id.broker,
                     *partition,
@@ -192,7 +202,8 @@ impl Observer {
                 ))
             }
             EventKind::LeadsWithLoss { partition, from, until, is_certain } => {
-                self.record_disk_loss(event.id, *partition, *from, *until, *is_certain, true);
+                let loss = ObservedDiskRecordLoss { is_permanent: true, ..disk_loss(*from, *until, *is_certain) };
+                self.brokers.disk_losses_mut().record(*partition, loss);
                 let are = if *is_certain { "are" } else { "may be" };
                 let text = format!(
                     "leads with what is left, no other replica is complete: {} {are} lost",
@@ -243,7 +254,7 @@ impl Observer {
     fn on_group_event(&mut self, event: CausalEventId, change: &GroupCoordinatorEvent) -> Option<EventDescription> {
         Some(match change {
             GroupCoordinatorEvent::Rebalancing { group, cause, .. } => {
-                self.groups.record_rebalance_event(group, event);
+                self.coordinators.record_rebalance_event(group, event);
                 EventDescription::new(
                     TimelineKind::GroupRebalances,
                     format!("{group} rebalances: {}", shorten_member_ids(cause)),
@@ -267,18 +278,12 @@ impl Observer {
         let reporter = event.broker;
         Some(match kind {
             EventKind::BrokerFenced { broker: id, .. } => {
-                if let Some(broker) = self.brokers.get_mut(id) {
-                    broker.fenced_at_ms = Some(at_ms);
-                    broker.fencing = Some(event);
-                }
+                self.brokers.record_fenced(*id, event, at_ms);
                 EventDescription::new(TimelineKind::Fenced, format!("fenced {id}")).with_broker(*id)
             }
             EventKind::BrokerUnfenced { broker } => {
-                if let Some(known) = self.brokers.get_mut(broker) {
-                    known.fenced_at_ms = None;
-                    known.fencing = None;
-                }
-                EventDescription::new(TimelineKind::BrokerUp, format!("{} is up", self.node_name(*broker)))
+                self.brokers.record_unfenced(*broker);
+                EventDescription::new(TimelineKind::BrokerUp, format!("{} is up", self.brokers.name_of(*broker)))
                     .with_broker(*broker)
             }
             EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => {
@@ -292,7 +297,7 @@ impl Observer {
             .with_broker(reporter),
             // Each broker reports it when it reads the record in its log.
             EventKind::VotersChanged { voters } => {
-                if !self.quorum.update_voters(voters) {
+                if !self.controller.history_mut().update_voters(voters) {
                     return None;
                 }
                 EventDescription::new(
@@ -309,12 +314,10 @@ impl Observer {
                 EventDescription::new(TimelineKind::TopicChanged, format!("topic {topic} deleted"))
             }
             EventKind::StorageFailed { reason } => {
-                if let Some(broker) = self.brokers.get_mut(&reporter) {
-                    broker.disk_error = Some(reason.clone());
-                }
+                self.brokers.record_disk_error(reporter, reason.clone());
                 EventDescription::new(
                     TimelineKind::DiskFault,
-                    format!("{}'s disk failed: {reason}", self.node_name(reporter)),
+                    format!("{}'s disk failed: {reason}", self.brokers.name_of(reporter)),
                 )
                 .with_broker(reporter)
             }
@@ -335,20 +338,22 @@ impl Observer {
     fn infer_cause(&self, kind: &EventKind) -> Option<CausalEventId> {
         match kind {
             EventKind::BrokerFenced { broker, .. } => {
-                let known = self.brokers.get(broker)?;
-                match liveness_of(&self.liveness, *broker) {
+                let known = self.brokers.get(*broker)?;
+                match liveness_of(self.brokers.liveness(), *broker) {
                     BrokerAvailability::Up { .. } if known.host_state != BrokerState::Stopping => None,
                     _ => known.state_event,
                 }
             }
-            EventKind::BrokerUnfenced { broker } => self.brokers.get(broker)?.state_event,
+            EventKind::BrokerUnfenced { broker } => self.brokers.get(*broker)?.state_event,
             // A periodic heartbeat, which has no cause, asks for a controlled shutdown.
             EventKind::LeaderElected { partition, .. } | EventKind::IsrChanged { partition, shrunk: true, .. } => {
                 let replicas = &self.partitions.get(*partition)?.state.replicas;
-                let mut brokers = replicas.iter().filter_map(|id| self.brokers.get(id));
+                let mut brokers = replicas.iter().filter_map(|id| self.brokers.get(*id));
                 brokers.find(|broker| broker.host_state == BrokerState::Stopping)?.state_event
             }
-            EventKind::QuorumRole { to: QuorumRole::Leader | QuorumRole::Candidate, .. } => self.controller_lost,
+            EventKind::QuorumRole { to: QuorumRole::Leader | QuorumRole::Candidate, .. } => {
+                self.controller.lost_event()
+            }
             _ => None,
         }
     }
@@ -362,28 +367,27 @@ impl Observer {
         reason: PartitionElectionReason,
     ) -> Option<EventDescription> {
         if reason == PartitionElectionReason::Created {
-            // One partition stands for its topic.
-            self.ahead.entry(PartitionId::new(id.topic, 0)).or_insert(self.time.at_ms);
+            self.elections.record_uncommitted_topic(id.topic, self.timeline.now_ms());
             return None;
         }
-        count_election(&mut self.failovers, reason);
+        self.elections.count_election(reason);
         let deposed = self.update_partition(id, |partition| {
             partition.election = Some((mark, reason));
             Some(partition.set_leader(mark.at_ms, leader, epoch))
         })?;
         self.record_leader_change(id, deposed, mark.at_ms);
         if matches!(reason, PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader) {
-            let losses = self.brokers.values_mut().filter_map(|broker| broker.outage.as_mut());
-            losses.for_each(|loss| loss.was_unclean = true);
+            self.brokers.record_unclean_election();
             if let Some(leader) = leader {
-                self.record_unclean_election(id, leader, reason);
+                let committed = self.partitions.get(id).and_then(|partition| partition.high_watermark).unwrap_or(0);
+                self.elections.record_unclean(id, leader, reason, committed, self.timeline.now_ms());
             }
         }
-        self.ahead.insert(id, self.time.at_ms);
+        self.elections.record_uncommitted(id, self.timeline.now_ms());
         let name = self.partitions.get(id)?.name.clone();
         let line = match leader {
             Some(leader) => {
-                self.events.end_for_partition(TimelineKind::LeaderLost, id, mark.at_ms);
+                self.timeline.events_mut().end_for_partition(TimelineKind::LeaderLost, id, mark.at_ms);
                 let how = match reason {
                     PartitionElectionReason::Unclean => ", elected out of sync: records may be lost",
                     PartitionElectionReason::EligibleLeaderReplica => ", from the ELR",
@@ -415,7 +419,7 @@ impl Observer {
             partition.isr_change = Some(mark);
             Some(std::mem::replace(&mut partition.last_event_isr, isr.to_vec()))
         });
-        count_isr_change(&mut self.failovers, before.as_deref(), isr, shrunk);
+        self.elections.count_isr_change(before.as_deref(), isr, shrunk);
         let before = before?;
         let name = self.partitions.get(id)?.name.clone();
         let kind = if shrunk { TimelineKind::IsrShrunk } else { TimelineKind::IsrExpanded };
@@ -437,9 +441,7 @@ impl Observer {
         if records <= 0 {
             return None;
         }
-        if let Some(broker) = self.brokers.get_mut(&broker) {
-            broker.truncated_records += u64::try_from(records).unwrap_or(0);
-        }
+        self.brokers.record_truncation(broker, records.unsigned_abs());
         let text = format!(
             "{name} on {broker} truncated {} that no other replica had",
             format_counted_noun(records, "record")
@@ -451,8 +453,8 @@ impl Observer {
     }
 
     /// Adds an entry for the acknowledged records that the ledger has found lost.
-    pub(crate) fn on_records_lost(&mut self, report: Option<&LedgerReport>) {
-        let Some(loss) = report.and_then(|report| report.lost.as_ref()) else { return };
+    pub(crate) fn on_records_lost(&mut self) {
+        let Some(loss) = self.ledger.loss_report().and_then(|report| report.lost.as_ref()) else { return };
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
         let named = partition.map(|partition| (partition.id, partition.name.clone()));
         let cause = partition.and_then(|partition| partition.election).map(|(mark, _)| mark.event);
@@ -464,10 +466,10 @@ impl Observer {
             loss.first_offset,
             loss.last_offset
         );
-        let event = self.events.allocate_host_event_id();
-        let at_ms = self.time.at_ms;
+        let event = self.timeline.events_mut().allocate_host_event_id();
+        let at_ms = self.timeline.now_ms();
         let kind = TimelineKind::RecordsLost;
-        self.events.add_or_merge(NewClusterEvent {
+        self.timeline.events_mut().add_or_merge(NewClusterEvent {
             event,
             cause,
             at_ms,

@@ -1,6 +1,6 @@
 //! Adds diagnoses to explanations: the causes that no event reports, such as a slow disk or a silent link.
 
-use super::super::Observer;
+use super::Explainer;
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, TimelineEventKind,
 };
@@ -33,7 +33,7 @@ fn cause_step(diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
     CausalExplanationStep { at_ms: diagnosis.since_ms, kind: event_kind(diagnosis.cause), text, expected: false }
 }
 
-impl Observer {
+impl Explainer<'_> {
     fn symptom_step(&self, diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
         let at_ms = self.time.at_ms;
         let kind = TimelineEventKind::HighWatermarkStalled;
@@ -42,7 +42,7 @@ impl Observer {
 
     /// The diagnoses that say more than the events of a chain do.
     fn diagnoses_beyond_events(&self) -> Vec<ClusterProblemDiagnosis> {
-        let mut found = self.cluster_diagnoses();
+        let mut found = self.diagnoser.cluster_diagnoses();
         found.retain(|one| match one.cause {
             DiagnosisCause::BrokerDown => !one.is_certain,
             cause => !matches!(cause, DiagnosisCause::DiskDamaged | DiagnosisCause::CatchingUp),
@@ -107,7 +107,23 @@ impl Observer {
 
     /// The lag of a group and its cause; none if the group keeps up.
     pub(super) fn lag_steps(&self, group: &str) -> Vec<CausalExplanationStep> {
-        let Some(lagging) = self.diagnose_lag(group) else { return Vec::new() };
+        let Some(lagging) = self.diagnoser.diagnose_lag(group) else { return Vec::new() };
         vec![self.symptom_step(&lagging.diagnosis), cause_step(&lagging.diagnosis)]
+    }
+
+    /// The causes of the disk loss in the headline.
+    pub(super) fn explain_disk_loss(&self) -> Option<CausalExplanation> {
+        let (partition, loss) = self.brokers.disk_losses().worst(self.time.at_ms)?;
+        let name = &self.partitions.get(partition)?.name;
+        let broker = loss.event.broker;
+
+        let text = if loss.is_permanent {
+            format!("No other replica of {name} is complete: {broker} leads with what it has.")
+        } else {
+            format!("{broker} fetches them again from the leader of {name}, and joins the ISR when it has all.")
+        };
+        let kind = if loss.is_permanent { TimelineEventKind::RecordsLost } else { TimelineEventKind::DiskFault };
+        let next = CausalExplanationStep { at_ms: self.time.at_ms, kind, text, expected: !loss.is_permanent };
+        Some(self.build_explanation(format!("Why does {broker} lack records of {name}?"), Some(loss.event), Some(next)))
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! Invariant: a fault has the same text as in the list of faults, followed by its effect.
 
-use super::super::Observer;
 use super::super::active_faults::fault_event_kind;
+use super::Explainer;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     ActiveFault, CausalExplanation, CausalExplanationStep, FaultKind, TimelineEventKind, ViewTimeMode,
@@ -28,17 +28,17 @@ fn fault_step(fault: &ActiveFault) -> CausalExplanationStep {
     CausalExplanationStep { at_ms: fault.since_ms, kind: event_kind(fault), text, expected: false }
 }
 
-impl Observer {
+impl Explainer<'_> {
     /// The active faults, the oldest first; `None` if there are none.
     pub(crate) fn explain_faults(&self) -> Option<CausalExplanation> {
-        let question = match self.faults.len() {
+        let question = match self.faults.active().len() {
             0 => return None,
             1 => "What does the active fault do?".to_owned(),
             count => format!("What do the {count} active faults do?"),
         };
         let mut explanation = self.build_explanation(question, None, None);
-        explanation.steps.extend(self.faults.iter().take(FAULTS_MAX).rev().map(fault_step));
-        let more = self.faults.len().saturating_sub(FAULTS_MAX);
+        explanation.steps.extend(self.faults.active().iter().take(FAULTS_MAX).rev().map(fault_step));
+        let more = self.faults.active().len().saturating_sub(FAULTS_MAX);
         if more > 0 {
             let text = format!("{more} more: the Faults screen (7) lists all.");
             explanation
@@ -50,7 +50,7 @@ impl Observer {
 
     /// The active faults of a broker that has no symptom.
     pub(super) fn tolerated_fault_steps(&self, broker: BrokerId) -> impl Iterator<Item = CausalExplanationStep> {
-        let acting = self.faults.iter().filter(move |fault| fault.acts_on(broker));
+        let acting = self.faults.active().iter().filter(move |fault| fault.acts_on(broker));
         acting.rev().map(fault_step)
     }
 

@@ -2,22 +2,25 @@
 //!
 //! Invariants: as in `explain`. Why the code of a consumer is slow is unknown; the known facts about it are shown instead.
 
-use super::super::Observer;
+use super::super::partition::ObservedPartition;
+use super::Explainer;
 use super::pipelines::PAUSE_MS;
 use kafkarium_base::format::{format_duration, format_thousands};
+use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, GroupDetail, GroupMember, GroupState,
     StuckGroup, TimelineEventKind,
 };
+use std::collections::BTreeMap;
 
 /// An application that waits for records for less than this part of its time is busy, in millionths.
 const IDLE_RATIO_MIN: u64 = 100_000;
 /// The maximum number of steps about reads from followers.
 const FOLLOWER_STEPS_MAX: usize = 3;
 
-impl Observer {
+impl Explainer<'_> {
     pub(crate) fn explain_group(&self, name: &str) -> Option<CausalExplanation> {
-        let detail = self.groups.detail(name, &self.group_data_source())?;
+        let detail = self.groups.detail(name, &self.clients.group_lookups())?;
         let lag_steps = self.lag_steps(name);
         if !lag_steps.is_empty() {
             let mut explanation = self.build_explanation(format!("Why does {name} lag?"), None, None);
@@ -30,10 +33,10 @@ impl Observer {
             explanation.steps.extend(self.slow_poll_step(&detail));
             return Some(explanation);
         }
-        let status = self.groups.group_status(name, &self.group_data_source())?;
+        let status = self.groups.group_status(name, &self.clients.group_lookups())?;
         let (question, from) = match status.state {
             GroupState::NoCoordinator => {
-                let broker = self.brokers.get(&status.coordinator);
+                let broker = self.brokers.get(status.coordinator);
                 let from = broker.and_then(|broker| broker.fencing.or(broker.state_event));
                 (format!("Why has {name} no coordinator?"), from)
             }
@@ -61,7 +64,7 @@ impl Observer {
 
     /// The member that brokers throttle most, because its client has used up a quota.
     fn throttled_member_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
-        let wait_ms = |member: &&GroupMember| self.flows.max_throttle_ms(&member.client, &member.host);
+        let wait_ms = |member: &&GroupMember| self.traffic.max_throttle_ms(&member.client, &member.host);
         let worst = group.members.iter().max_by_key(wait_ms)?;
         let wait_ms = Some(wait_ms(&worst)).filter(|wait_ms| *wait_ms > 0)?;
         let client = &worst.client;
@@ -78,7 +81,7 @@ impl Observer {
     /// A member whose application takes long to process its records while others wait, as its client reports.
     fn slow_poll_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
         let waits = group.partitions.iter().filter_map(|partition| partition.lag()).sum::<u64>();
-        let measured = |member: &GroupMember| self.flows.client_metrics(&member.client, &member.host);
+        let measured = |member: &GroupMember| self.traffic.client_metrics(&member.client, &member.host);
         let between_ms = |member: &GroupMember| measured(member).between_polls_us.unwrap_or(0) / 1_000;
         let slowest = group.members.iter().max_by_key(|member| between_ms(member))?;
         let between_ms = between_ms(slowest);
@@ -117,10 +120,10 @@ impl Observer {
             |at_ms, kind, text| explanation.steps.push(CausalExplanationStep { at_ms, kind, text, expected: false });
         let known = group.partitions.iter().find(|one| one.name == *partition);
         let leader = self.partitions.by_name(&partition.topic, partition.partition);
-        let leader = leader.and_then(|known| known.reachable_leader(&self.liveness));
+        let leader = leader.and_then(|known| known.reachable_leader(self.liveness));
         // A leader that clients or followers cannot reach returns no records, and no error.
         let is_of_leader = |one: &ClusterProblemDiagnosis| leader.is_some_and(|leader| one.involves_broker(leader));
-        let has_cause = self.cluster_diagnoses().iter().any(is_of_leader);
+        let has_cause = self.diagnoser.cluster_diagnoses().iter().any(is_of_leader);
         if let Some(known) = known {
             let offset = known.committed.map_or_else(|| "–".to_owned(), format_thousands);
             let behind = known.lag().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
@@ -164,7 +167,7 @@ impl Observer {
     }
 
     pub(crate) fn explain_transaction(&self, id: &str) -> Option<CausalExplanation> {
-        let row = self.transaction_row(id)?;
+        let row = self.coordinated.transaction_row(self.liveness, id, self.time.wall_ms)?;
         let open = row.open?;
         let now_ms = self.time.at_ms;
         let mut explanation = self.build_explanation(format!("Why is a transaction of {id} still open?"), None, None);
@@ -188,5 +191,29 @@ impl Observer {
         );
         explanation.steps.push(step(now_ms + open.timeout_ms.saturating_sub(open.for_ms), text, true));
         Some(explanation)
+    }
+
+    /// The consumers that read a partition from a follower, in a sentence for each follower.
+    pub(super) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<CausalExplanationStep> {
+        let mut by_broker: BTreeMap<BrokerId, (Vec<String>, Option<String>)> = BTreeMap::new();
+        for reader in self.clients.follower_fetch_consumers(partition) {
+            let (names, rack) = by_broker.entry(reader.broker).or_default();
+            names.push(reader.client.to_string());
+            *rack = reader.rack;
+        }
+        let step = |(broker, (names, rack)): (BrokerId, (Vec<String>, Option<String>))| {
+            let rack = rack.map(|rack| format!(" of rack {rack}")).unwrap_or_default();
+            let reads = if names.len() == 1 { "reads" } else { "read" };
+            let names = names.join(", ");
+            let text =
+                format!("{names} {reads} {} from broker {broker}, the replica{rack} (client.rack).", partition.name);
+            CausalExplanationStep {
+                at_ms: self.time.at_ms,
+                kind: TimelineEventKind::GroupStable,
+                text,
+                expected: false,
+            }
+        };
+        by_broker.into_iter().map(step).collect()
     }
 }

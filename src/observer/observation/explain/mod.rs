@@ -15,10 +15,31 @@ use super::Observer;
 use super::broker::{BrokerOutage, ObservedBroker};
 use super::event_ring::{ClusterEvent, EventDetail};
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
+use crate::client_errors::ClientErrorLog;
+use crate::observation::ObservedClusterInfo;
+use crate::observation::active_faults::ObservedFaults;
+use crate::observation::brokers::ObservedBrokers;
+use crate::observation::brokers::QuorumReader;
+use crate::observation::brokers::controller::ObservedController;
+use crate::observation::clients::ClientReader;
+use crate::observation::coordinators::CoordinatorSnapshots;
+use crate::observation::diagnosis::BrokerIoAnomalyDetector;
+use crate::observation::diagnosis::Diagnoser;
+use crate::observation::event_ring::EventRing;
+use crate::observation::groups::ObservedGroups;
+use crate::observation::health::HealthReader;
+use crate::observation::ledger::ObservedLedger;
+use crate::observation::partition::LivenessByBroker;
+use crate::observation::partitions::ObservedPartitions;
+use crate::observation::rule_checks::RuleChecks;
+use crate::observation::timeline::ObservedTimeline;
+use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_base::format::format_thousands;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{CausalEventId, FencingReason};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::ClusterTime;
 use kafkarium_view::assessment::{Finding, Problem, Remedy};
 use kafkarium_view::{
     BrokerState, CausalExplanation, CausalExplanationStep, DiagnosisCause, ExplanationSubject, PartitionName,
@@ -30,7 +51,60 @@ const RECENT_MS: u64 = 120_000;
 /// The maximum length of a chain.
 const STEPS_MAX: usize = 12;
 
-impl Observer {
+/// Builds explanations from events, diagnoses and settings.
+pub(crate) struct Explainer<'a> {
+    setup: &'a ObservedClusterInfo,
+    is_attached: bool,
+    time: ClusterTime,
+    timeline: &'a ObservedTimeline,
+    events: &'a EventRing,
+    brokers: &'a ObservedBrokers,
+    liveness: &'a LivenessByBroker,
+    io: &'a BrokerIoAnomalyDetector,
+    controller: &'a ObservedController,
+    image: &'a MetadataImage,
+    partitions: &'a ObservedPartitions,
+    coordinated: &'a CoordinatorSnapshots,
+    groups: &'a ObservedGroups,
+    traffic: &'a ObservedClientTraffic,
+    client_errors: &'a ClientErrorLog,
+    faults: &'a ObservedFaults,
+    ledger: &'a ObservedLedger,
+    rules: &'a RuleChecks,
+    quorum: QuorumReader<'a>,
+    clients: ClientReader<'a>,
+    diagnoser: Diagnoser<'a>,
+    health: HealthReader<'a>,
+}
+
+impl<'a> Explainer<'a> {
+    pub(crate) fn new(observer: &'a Observer) -> Explainer<'a> {
+        Explainer {
+            setup: observer.host.setup(),
+            is_attached: observer.host.is_attached(),
+            time: observer.timeline.time(),
+            timeline: &observer.timeline,
+            events: observer.timeline.events(),
+            brokers: &observer.brokers,
+            liveness: observer.brokers.liveness(),
+            io: observer.brokers.io(),
+            controller: &observer.controller,
+            image: observer.metadata.image(),
+            partitions: &observer.partitions,
+            coordinated: observer.coordinators.snapshots(),
+            groups: observer.coordinators.groups(),
+            traffic: observer.clients.traffic(),
+            client_errors: observer.clients.errors(),
+            faults: &observer.faults,
+            ledger: &observer.ledger,
+            rules: &observer.rules,
+            quorum: QuorumReader::new(observer),
+            clients: ClientReader::new(observer),
+            diagnoser: Diagnoser::new(observer),
+            health: HealthReader::new(observer),
+        }
+    }
+
     /// The causes of something; `None` if there is nothing to explain.
     pub(super) fn explain(&self, about: &ExplanationSubject) -> Option<CausalExplanation> {
         let mut explanation = self.explain_subject(about)?;
@@ -47,7 +121,7 @@ impl Observer {
             ExplanationSubject::Partition(name) => {
                 let partition = self.partitions.by_name(&name.topic, name.partition)?;
                 let mut explanation = self.explain_partition(partition);
-                if let Some(diagnosis) = self.diagnose_min_isr(partition) {
+                if let Some(diagnosis) = self.diagnoser.diagnose_min_isr(partition) {
                     self.append_diagnosis(&mut explanation, &diagnosis);
                 }
                 explanation.steps.extend(self.explain_follower_reads(partition));
@@ -58,11 +132,11 @@ impl Observer {
             ExplanationSubject::Application(name) => self.explain_application(name)?,
             ExplanationSubject::Quorum => self.explain_quorum(),
             ExplanationSubject::Diagnosis(cause) => {
-                self.explain_client_diagnosis(self.all_diagnoses().iter().find(|one| one.cause == *cause)?)
+                self.explain_client_diagnosis(self.diagnoser.all_diagnoses().iter().find(|one| one.cause == *cause)?)
             }
             ExplanationSubject::ClientError(key) => {
                 let error = self.client_errors.series.iter().find(|error| error.key == *key)?;
-                self.explain_client_diagnosis(&self.diagnose_client_error(error))
+                self.explain_client_diagnosis(&self.diagnoser.diagnose_client_error(error))
             }
             ExplanationSubject::Clock => self.explain_paused_clock(),
             ExplanationSubject::Transaction(id) => self.explain_transaction(id)?,
@@ -86,7 +160,8 @@ impl Observer {
             (Problem::StaleLeader(_) | Problem::NoController { election: None, .. }, _) => finding.subject() == *about,
             _ => false,
         };
-        self.findings()
+        self.health
+            .findings()
             .into_iter()
             .filter(is_relevant)
             .take(2)
@@ -136,10 +211,10 @@ impl Observer {
         let text = match (entry.kind, entry.broker) {
             (TimelineEventKind::Fenced, Some(broker)) => self.describe_fencing(entry, broker),
             (_, Some(broker)) if entry.detail == Some(EventDetail::Killed) => {
-                format!("{:#} was killed (kill −9).", self.node_name(broker))
+                format!("{:#} was killed (kill −9).", self.brokers.name_of(broker))
             }
             (_, Some(broker)) if entry.detail == Some(EventDetail::PowerLost) => {
-                format!("{:#} lost power, and with it the writes that were not synced.", self.node_name(broker))
+                format!("{:#} lost power, and with it the writes that were not synced.", self.brokers.name_of(broker))
             }
             _ => {
                 let text = entry.text();
@@ -156,7 +231,7 @@ impl Observer {
                 }
             }
         };
-        let text = match self.format_event_time_range(entry) {
+        let text = match self.timeline.format_event_time_range(entry, self.setup.utc_offset_s) {
             between if between.is_empty() => text,
             between => format!("{}{between}.", text.trim_end_matches('.')),
         };
@@ -164,7 +239,7 @@ impl Observer {
     }
 
     fn describe_fencing(&self, entry: &ClusterEvent, broker: BrokerId) -> String {
-        let outage = self.brokers.get(&broker).and_then(|broker| broker.outage.as_ref());
+        let outage = self.brokers.get(broker).and_then(|broker| broker.outage.as_ref());
         let is_stopped = outage.is_some_and(|outage| {
             outage.at_ms <= entry.at_ms && matches!(outage.state, BrokerState::Stopping | BrokerState::Stopped)
         });
@@ -224,7 +299,7 @@ impl Observer {
                 match partition.state.leader {
                     // The controller does not know yet that the leader is down.
                     Some(leader) => {
-                        let entry = self.brokers.get(&leader).and_then(|broker| broker.state_event);
+                        let entry = self.brokers.get(leader).and_then(|broker| broker.state_event);
                         self.build_explanation(
                             question,
                             entry,
@@ -248,12 +323,12 @@ impl Observer {
                 self.build_explanation(question, stall, self.expected_isr_shrink_step(partition))
             }
             PartitionSeverity::MissingCopy => {
-                let missing = partition.blocking_broker(severity, &self.liveness);
+                let missing = partition.blocking_broker(severity, self.liveness);
                 let question = match missing {
                     Some(broker) => format!("Why is {broker} not in sync in {name}?"),
                     None => format!("Why is {name} under-replicated?"),
                 };
-                let entry = missing.and_then(|broker| self.brokers.get(&broker)).and_then(|broker| broker.state_event);
+                let entry = missing.and_then(|broker| self.brokers.get(broker)).and_then(|broker| broker.state_event);
                 let expected = missing.and_then(|broker| self.expected_isr_rejoin_step(partition, broker));
                 let mut explanation =
                     self.build_explanation(question, partition.isr_change.map(|mark| mark.event).or(entry), expected);
@@ -279,8 +354,9 @@ impl Observer {
     }
 
     fn explain_broker(&self, id: BrokerId) -> Option<CausalExplanation> {
-        let broker = self.brokers.get(&id)?;
+        let broker = self.brokers.get(id)?;
         let is_suspect = self
+            .diagnoser
             .cluster_diagnoses()
             .iter()
             .any(|one| one.cause != DiagnosisCause::CatchingUp && one.involves_broker(id));
@@ -333,7 +409,7 @@ impl Observer {
 
     /// The history of the most important finding that has one; without any, the active faults or the last outage.
     fn explain_worst_problem(&self) -> Option<CausalExplanation> {
-        let findings = self.findings();
+        let findings = self.health.findings();
         let explained = findings.iter().find_map(|finding| self.explain_finding(finding));
         explained
             .or_else(|| self.explain_diagnoses())
@@ -349,7 +425,7 @@ impl Observer {
         match (&finding.problem, finding.subject()) {
             (Problem::RuleBroken(broken), _) => Some(self.build_explanation(
                 format!("Why is {} broken?", broken.rule),
-                Some(self.broken.as_ref()?.0),
+                Some(self.rules.violation_event()?),
                 None,
             )),
             (Problem::RecordsLost(lost), _) => {
@@ -364,14 +440,17 @@ impl Observer {
                 Some(loss_step()),
             )),
             (Problem::DiskLoss(_), _) => self.explain_disk_loss(),
-            (Problem::CatchingUp(one), _) => Some(self.explain_partition(self.partition_to_catch_up(one.broker)?)),
+            (Problem::CatchingUp(one), _) => {
+                Some(self.explain_partition(self.partitions.find_to_catch_up(one.broker, self.io, self.is_attached)?))
+            }
             // The history of a disk or link is that of its worst effect.
             (Problem::Diagnosed(diagnosis), ExplanationSubject::Headline)
                 if diagnosis.cause != DiagnosisCause::Paused =>
             {
                 let is_affected =
                     |one: &&ObservedPartition| one.state.replicas.iter().any(|id| diagnosis.involves_broker(*id));
-                self.unhealthy_partitions()
+                self.partitions
+                    .worst_first()
                     .find(is_affected)
                     .map(|one| self.explain_partition(one))
                     .or_else(|| self.explain_diagnoses())
@@ -407,7 +486,7 @@ impl Observer {
                 loss.start_event.is_some() && loss.back_at_ms.is_none_or(|back| now_ms.saturating_sub(back) < RECENT_MS)
             })
         };
-        self.brokers.values().filter(is_recent).max_by_key(|broker| broker.outage.as_ref().map(|loss| loss.at_ms))
+        self.brokers.iter().filter(is_recent).max_by_key(|broker| broker.outage.as_ref().map(|loss| loss.at_ms))
     }
 
     /// The course of a loss that is over, for users that ask after they have healed it.
@@ -448,7 +527,7 @@ impl Observer {
     fn insert_no_loss_step(&self, explanation: &mut CausalExplanation, loss: &BrokerOutage) {
         let is_lossless = loss.elected > 0
             && !loss.was_unclean
-            && self.loss_report().is_none_or(|report| report.counts.lost == 0)
+            && self.ledger.loss_report().is_none_or(|report| report.counts.lost == 0)
             && self.partitions.health_counts().no_leader == 0;
         let text = "Each new leader was in sync: it has every record that acks=all acknowledged, so none is lost.";
         let at_ms = loss.last_election_ms;
@@ -508,11 +587,11 @@ impl Observer {
         partition: &ObservedPartition,
         missing: BrokerId,
     ) -> Option<CausalExplanationStep> {
-        let text = match liveness_of(&self.liveness, missing) {
+        let text = match liveness_of(self.liveness, missing) {
             BrokerAvailability::Up { .. } if self.is_link_silent(partition.counted.leader, missing) => format!(
                 "{missing} joins the ISR when the link to its leader is healed and it has fetched what it missed."
             ),
-            BrokerAvailability::Up { .. } if self.is_link_silent(self.controller, missing) => {
+            BrokerAvailability::Up { .. } if self.is_link_silent(self.controller.active(), missing) => {
                 format!("{missing} is fenced until its link to the controller is healed: then it joins the ISR.")
             }
             BrokerAvailability::Up { .. } => {
@@ -544,7 +623,10 @@ impl Observer {
 
     fn expected_fence_step(&self, broker: BrokerId) -> Option<CausalExplanationStep> {
         let timeout_ms = self.setup.cluster.broker_session_timeout_ms;
-        let at_ms = self.brokers.get(&broker)?.predicted_fencing_ms(timeout_ms, self.can_predict_fencing())?;
+        let at_ms = self
+            .brokers
+            .get(broker)?
+            .predicted_fencing_ms(timeout_ms, self.controller.can_predict_fencing(self.is_attached))?;
         let time = format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms);
         let text = format!(
             "If nothing changes, the controller fences {broker} (broker.session.timeout.ms: {time}) and elects new leaders."
@@ -554,7 +636,7 @@ impl Observer {
 
     /// Why no new leaders can be elected, if that is so.
     fn no_majority_step(&self) -> Option<CausalExplanationStep> {
-        let election = self.quorum_outage().filter(|election| election.reachable < election.needed)?;
+        let election = self.quorum.quorum_outage().filter(|election| election.reachable < election.needed)?;
         let down = election.voters - election.up;
         let voters = election.voters;
         let text = match (election.up < election.needed, down) {
@@ -573,7 +655,7 @@ impl Observer {
     }
 
     fn expected_isr_shrink_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
-        let slowest = partition.blocking_broker(PartitionSeverity::Stalled, &self.liveness)?;
+        let slowest = partition.blocking_broker(PartitionSeverity::Stalled, self.liveness)?;
         if partition.state.leader == Some(slowest) {
             // A leader stays in the ISR, however slow it is.
             return None;
@@ -591,7 +673,7 @@ impl Observer {
                 expected: true,
             });
         }
-        if self.controller.is_none() {
+        if self.controller.active().is_none() {
             let text = format!(
                 "Without a controller, {slowest} stays in the ISR: the high watermark moves when {slowest} fetches."
             );
@@ -620,7 +702,7 @@ impl Observer {
 
     fn expected_broker_return_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
         let last = partition.last_complete_replica()?;
-        let is_down = !matches!(liveness_of(&self.liveness, last), BrokerAvailability::Up { .. });
+        let is_down = !matches!(liveness_of(self.liveness, last), BrokerAvailability::Up { .. });
         let text = format!("Only {last} can have every acknowledged record. It leads when it is back.");
         is_down.then_some(CausalExplanationStep {
             at_ms: self.time.at_ms,

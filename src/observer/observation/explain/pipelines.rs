@@ -3,7 +3,7 @@
 //! Invariants: as in `explain`. The application's own work is invisible here, so it is named as the cause only if nothing
 //! else explains the lag.
 
-use super::super::Observer;
+use super::Explainer;
 use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, GroupState, PipelineApplication, PipelineBottleneck, TimelineEventKind,
@@ -16,9 +16,9 @@ fn format_number(value: u64) -> String {
     format_thousands(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
-impl Observer {
+impl Explainer<'_> {
     pub(crate) fn explain_application(&self, name: &str) -> Option<CausalExplanation> {
-        let pipelines = self.pipeline_graph(0);
+        let pipelines = self.clients.pipeline_graph(0);
         let one = pipelines.application(name)?;
         let slow = pipelines.bottleneck.as_ref().filter(|slow| slow.application == one.name);
         let question = match slow {
@@ -86,7 +86,7 @@ impl Observer {
     ) -> bool {
         let mut is_explained = false;
         for group in &one.groups {
-            let Some(status) = self.groups.group_status(group, &self.group_data_source()) else { continue };
+            let Some(status) = self.groups.group_status(group, &self.clients.group_lookups()) else { continue };
             let since = format_duration(self.time.at_ms.saturating_sub(status.since_ms));
             let text = match status.state {
                 GroupState::Stable | GroupState::Empty => continue,

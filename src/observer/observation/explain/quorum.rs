@@ -3,16 +3,16 @@
 //!
 //! Invariants: as in `explain`. A step is marked as observed or expected.
 
-use super::super::Observer;
+use super::Explainer;
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{CausalExplanation, CausalExplanationStep, QuorumOutage, TimelineEventKind, VoterAnswer};
 
-impl Observer {
+impl Explainer<'_> {
     /// Why this controller was elected, or why there is none.
     pub(crate) fn explain_quorum(&self) -> CausalExplanation {
-        let Some(election) = self.quorum_outage() else { return self.explain_controller() };
-        let lost = self.controller_lost;
+        let Some(election) = self.quorum.quorum_outage() else { return self.explain_controller() };
+        let lost = self.controller.lost_event();
         let (question, from) = match (&election.cut_off, &election.split) {
             (Some((leader, _)), _) => (format!("Why can controller {leader} decide nothing?"), None),
             (None, _) if election.reachable < election.needed => ("Why can no controller be elected?".to_owned(), lost),
@@ -27,8 +27,8 @@ impl Observer {
 
     /// The advice for a hosted cluster whose quorum has ended with its brokers.
     pub(super) fn dedicated_controllers_step(&self) -> Option<CausalExplanationStep> {
-        let is_combined = !self.is_attached && self.brokers.values().all(|node| !node.is_controller_only);
-        self.quorum_outage().filter(|outage| is_combined && outage.up < outage.needed)?;
+        let is_combined = !self.is_attached && self.brokers.iter().all(|node| !node.is_controller_only);
+        self.quorum.quorum_outage().filter(|outage| is_combined && outage.up < outage.needed)?;
         // A data folder keeps its roles.
         let host = if self.setup.can.rewind { "--sim" } else { "--ephemeral" };
         let text = format!(
@@ -61,7 +61,13 @@ impl Observer {
                 format!("Each voter votes once an epoch. In this one: {}; {needed} are needed.", votes_text.join(", "));
             steps.push(self.explanation_step_now(TimelineEventKind::ControllerLost, text));
         }
-        for ballot in self.votes_by_candidate(&self.voters()).iter().filter(|ballot| !ballot.is_won).take(2) {
+        for ballot in self
+            .quorum
+            .votes_by_candidate(&self.brokers.voters(self.image))
+            .iter()
+            .filter(|ballot| !ballot.is_won)
+            .take(2)
+        {
             let refused = ballot.votes.iter().filter_map(|(voter, vote)| match vote {
                 VoterAnswer::Refused(reason) => Some(format!("{voter} refuses: {reason}")),
                 VoterAnswer::Silent(reason) => Some(format!("{voter} does not answer: {reason}")),
@@ -71,7 +77,7 @@ impl Observer {
             let what = if ballot.is_pre_vote { "asks for pre-votes in" } else { "is a candidate in" };
             let mut text = format!(
                 "{:#} {what} epoch {} and has {} of {needed} votes.",
-                self.node_name(ballot.candidate),
+                self.brokers.name_of(ballot.candidate),
                 ballot.epoch,
                 ballot.granted_count()
             );
@@ -105,17 +111,24 @@ impl Observer {
     }
 
     fn explain_controller(&self) -> CausalExplanation {
-        let Some(controller) = self.controller else {
-            return self.build_explanation("Why is no controller known?".to_owned(), self.controller_lost, None);
+        let Some(controller) = self.controller.active() else {
+            return self.build_explanation(
+                "Why is no controller known?".to_owned(),
+                self.controller.lost_event(),
+                None,
+            );
         };
-        let mut explanation =
-            self.build_explanation(format!("Why is {controller} the controller?"), self.quorum.elected, None);
-        let ballots = self.votes_by_candidate(&self.voters());
+        let mut explanation = self.build_explanation(
+            format!("Why is {controller} the controller?"),
+            self.controller.history().election_event(),
+            None,
+        );
+        let ballots = self.quorum.votes_by_candidate(&self.brokers.voters(self.image));
         if let Some(won) = ballots.iter().find(|ballot| ballot.candidate == controller) {
             let granted = won.votes.iter().filter(|(_, vote)| *vote == VoterAnswer::Granted).map(|(voter, _)| *voter);
             let granted: Vec<BrokerId> = granted.collect();
             let text = format!("It has the votes of {} in epoch {}.", join_ids(&granted), won.epoch);
-            let at_ms = self.quorum.led_since_ms(controller).unwrap_or(self.time.at_ms);
+            let at_ms = self.controller.history().led_since_ms(controller).unwrap_or(self.time.at_ms);
             explanation.steps.push(CausalExplanationStep {
                 at_ms,
                 kind: TimelineEventKind::ControllerElected,

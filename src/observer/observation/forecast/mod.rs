@@ -11,6 +11,14 @@ mod retention;
 use super::Observer;
 use super::coordinators::format_member_count;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
+use crate::observation::ObservedClusterInfo;
+use crate::observation::active_faults::ObservedFaults;
+use crate::observation::broker_resolver::BrokerResolver;
+use crate::observation::brokers::ObservedBrokers;
+use crate::observation::brokers::controller::ObservedController;
+use crate::observation::coordinators::CoordinatorSnapshots;
+use crate::observation::partition::LivenessByBroker;
+use crate::observation::partitions::ObservedPartitions;
 use kafkarium_base::format::{format_bytes, format_duration};
 use kafkarium_command::resolve_selector;
 use kafkarium_command::values::{LinkSelector, format_duration_arg, join_ids};
@@ -18,6 +26,7 @@ use kafkarium_command::{
     AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskFaultCommand, ElectCommand, GroupCommand,
     LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
 };
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::CLIENTS;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{BrokerState, CommandEffectSeverity, FaultGlyphKind, PredictedCommandEffect};
@@ -89,9 +98,38 @@ fn format_milliseconds(duration: u64) -> String {
     format_duration(duration)
 }
 
-impl Observer {
+/// Predicts the effects of commands.
+pub(crate) struct Forecaster<'a> {
+    setup: &'a ObservedClusterInfo,
+    is_attached: bool,
+    brokers: &'a ObservedBrokers,
+    liveness: &'a LivenessByBroker,
+    controller: &'a ObservedController,
+    image: &'a MetadataImage,
+    partitions: &'a ObservedPartitions,
+    coordinated: &'a CoordinatorSnapshots,
+    faults: &'a ObservedFaults,
+    resolver: BrokerResolver<'a>,
+}
+
+impl<'a> Forecaster<'a> {
+    pub(crate) fn new(observer: &'a Observer) -> Forecaster<'a> {
+        Forecaster {
+            setup: observer.host.setup(),
+            is_attached: observer.host.is_attached(),
+            brokers: &observer.brokers,
+            liveness: observer.brokers.liveness(),
+            controller: &observer.controller,
+            image: observer.metadata.image(),
+            partitions: &observer.partitions,
+            coordinated: observer.coordinators.snapshots(),
+            faults: &observer.faults,
+            resolver: BrokerResolver::new(observer),
+        }
+    }
+
     /// The effect of a command now. `None`: none worth a mention.
-    pub fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
+    pub(crate) fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
         match command {
             Command::Kill { who } | Command::Powerloss { who, .. } => self.predict_outage(who, "dead"),
             Command::Suspend { who: selector } => self.predict_outage(selector, "suspended"),
@@ -102,7 +140,7 @@ impl Observer {
             Command::Resume { who: selector } => self.predict_resume(selector),
             Command::Broker(BrokerCommand::Remove { who: selector }) => self.predict_broker_removal(selector),
             Command::Link(LinkFaultCommand::Cut { .. } | LinkFaultCommand::Hold { .. }) => {
-                match resolve_selector(command.clone(), |rack| self.resolve_brokers(rack)) {
+                match resolve_selector(command.clone(), |rack| self.resolver.resolve_brokers(rack)) {
                     Ok(Command::Link(resolved)) => self.predict_link_cut(resolved.link_selector()),
                     other => rejection_effect(&other.err()?),
                 }
@@ -123,8 +161,9 @@ impl Observer {
             Command::Elect(ElectCommand::Unclean { partitions }) => self.predict_unclean_election(partitions),
             Command::Elect(ElectCommand::Preferred { partitions }) => self.predict_preferred_election(partitions),
             Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
-                let resolve =
-                    |one: &BrokerSelector| one.ids().map_or_else(|| self.resolve_brokers(one), |ids| Ok(ids.to_vec()));
+                let resolve = |one: &BrokerSelector| {
+                    one.ids().map_or_else(|| self.resolver.resolve_brokers(one), |ids| Ok(ids.to_vec()))
+                };
                 match to.iter().map(resolve).collect::<Result<Vec<_>, _>>() {
                     Ok(ids) => self.predict_reassignment(partitions, &ids.concat()),
                     Err(reason) => rejection_effect(&reason),
@@ -164,7 +203,7 @@ impl Observer {
             );
         }
         match command {
-            Command::Cert(CertCommand::Expire { who: selector }) => match self.resolve_brokers(selector) {
+            Command::Cert(CertCommand::Expire { who: selector }) => match self.resolver.resolve_brokers(selector) {
                 Ok(ids) => predicted_effect(
                     CommandEffectSeverity::Notice,
                     format!("New TLS connections to {} fail. Open ones continue.", join_ids(&ids)),
@@ -190,7 +229,7 @@ impl Observer {
         if !command.is_mutating() {
             return predicted_effect(CommandEffectSeverity::Harmless, "Shows what would change; --execute does it.");
         }
-        let known = self.coordinated.group(&self.liveness, name);
+        let known = self.coordinated.group(self.liveness, name);
         if let Some(group) = known.filter(|group| group.members > 0) {
             return predicted_effect(
                 CommandEffectSeverity::Refused,
@@ -228,7 +267,7 @@ impl Observer {
     }
 
     fn predict_transaction_abort(&self, id: &str) -> Option<PredictedCommandEffect> {
-        match self.coordinated.transaction(&self.liveness, id) {
+        match self.coordinated.transaction(self.liveness, id) {
             // An attached cluster is asked for transactions only while they are in view.
             None if self.is_attached => None,
             None => predicted_effect(CommandEffectSeverity::Refused, format!("There is no transactional id {id}.")),
@@ -246,7 +285,7 @@ impl Observer {
     }
 
     fn is_up(&self, broker: BrokerId) -> bool {
-        matches!(liveness_of(&self.liveness, broker), BrokerAvailability::Up { .. })
+        matches!(liveness_of(self.liveness, broker), BrokerAvailability::Up { .. })
     }
 
     /// The effects if these brokers were lost.
@@ -259,7 +298,7 @@ impl Observer {
             if !state.replicas.iter().any(|broker| down.contains(broker)) {
                 continue;
             }
-            let Some(leader) = partition.reachable_leader(&self.liveness) else { continue };
+            let Some(leader) = partition.reachable_leader(self.liveness) else { continue };
             let in_sync = state.isr.iter().filter(stays).count();
             if down.contains(&leader) {
                 match (partition.replica_report(leader), partition.high_watermark) {
@@ -293,22 +332,23 @@ impl Observer {
 
     /// How many voters would be up and reach one another, how many there are, and how many are needed.
     pub(super) fn voter_counts_without(&self, down: &[BrokerId]) -> (usize, usize, usize) {
-        let voters = self.voters();
+        let voters = self.brokers.voters(self.image);
         let up: Vec<BrokerId> =
             voters.iter().copied().filter(|voter| !down.contains(voter) && self.is_up(*voter)).collect();
-        let reached =
-            |one: &BrokerId| up.iter().filter(|other| one == *other || !self.is_cut_between(*one, **other)).count();
+        let reached = |one: &BrokerId| {
+            up.iter().filter(|other| one == *other || !self.faults.is_cut_between(*one, **other)).count()
+        };
         (up.iter().map(reached).max().unwrap_or(0), voters.len(), voters.len() / 2 + 1)
     }
 
     fn predict_outage(&self, selector: &BrokerSelector, already: &str) -> Option<PredictedCommandEffect> {
-        let down = match self.resolve_brokers(selector) {
+        let down = match self.resolver.resolve_brokers(selector) {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),
         };
         if let Some(broker) = down
             .iter()
-            .filter_map(|id| self.brokers.get(id))
+            .filter_map(|id| self.brokers.get(*id))
             .find(|broker| broker.state.is_dead() || (already == "suspended" && broker.state == BrokerState::Suspended))
         {
             let already = if broker.state.is_dead() { "dead" } else { already };
@@ -340,10 +380,11 @@ impl Observer {
         }
         if impact.moved > 0 {
             let get = if impact.moved == 1 { "gets a new leader" } else { "get new leaders" };
-            let controller = self.controller.is_some_and(|controller| down.contains(&controller));
+            let controller = self.controller.active().is_some_and(|controller| down.contains(&controller));
             let and = if controller && up >= needed { "; the controller moves too" } else { "" };
             sentences.push(format!("{} {get}{and}.", format_partition_count(impact.moved)));
-        } else if sentences.is_empty() && self.controller.is_some_and(|controller| down.contains(&controller)) {
+        } else if sentences.is_empty() && self.controller.active().is_some_and(|controller| down.contains(&controller))
+        {
             sentences.push("The controller moves to another voter.".to_owned());
         }
         if sentences.is_empty() && impact.fewer_in_sync > 0 {
@@ -361,7 +402,7 @@ impl Observer {
     }
 
     fn predict_restart(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
-        let brokers = match self.resolve_brokers(selector) {
+        let brokers = match self.resolver.resolve_brokers(selector) {
             Ok(brokers) => brokers,
             Err(reason) => return rejection_effect(&reason),
         };
@@ -391,12 +432,12 @@ impl Observer {
     }
 
     fn predict_wipe(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
-        let down = match self.resolve_brokers(selector) {
+        let down = match self.resolver.resolve_brokers(selector) {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),
         };
         let (intact, voters, needed) = self.voter_counts_without(&down);
-        if intact < needed && self.voters().iter().any(|voter| down.contains(voter)) {
+        if intact < needed && self.brokers.voters(self.image).iter().any(|voter| down.contains(voter)) {
             let reason = format!("{intact} of {voters} voters would be intact and {needed} are needed");
             return rejection_effect(&reason);
         }
@@ -427,14 +468,14 @@ impl Observer {
     }
 
     fn predict_start(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
-        let brokers = match self.resolve_brokers(selector) {
+        let brokers = match self.resolver.resolve_brokers(selector) {
             Ok(brokers) => brokers,
             Err(reason) => return rejection_effect(&reason),
         };
         if brokers.is_empty() {
             return rejection_effect("no broker is down");
         }
-        if let Some(up) = brokers.iter().find(|id| self.brokers.get(id).is_some_and(|b| !b.host_state.is_dead())) {
+        if let Some(up) = brokers.iter().find(|id| self.brokers.get(**id).is_some_and(|b| !b.host_state.is_dead())) {
             return predicted_effect(CommandEffectSeverity::Refused, format!("Broker {up} is up already."));
         }
         if let Some(failure) = self.predict_failed_start(&brokers) {
@@ -459,7 +500,7 @@ impl Observer {
     /// A broker that would end again at once, because the disk fault that ended it is still active.
     fn predict_failed_start(&self, brokers: &[BrokerId]) -> Option<PredictedCommandEffect> {
         let is_broken = |id: &&BrokerId| {
-            let chips = self.brokers.get(id).map_or(&[][..], |broker| &broker.chips);
+            let chips = self.brokers.get(**id).map_or(&[][..], |broker| &broker.chips);
             chips.iter().any(|chip| chip.kind == FaultGlyphKind::Disk)
         };
         let id = brokers.iter().find(is_broken)?;
@@ -470,11 +511,12 @@ impl Observer {
     }
 
     fn predict_resume(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
-        let brokers = match self.resolve_brokers(selector) {
+        let brokers = match self.resolver.resolve_brokers(selector) {
             Ok(brokers) => brokers,
             Err(reason) => return rejection_effect(&reason),
         };
-        let is_running = |id: &&BrokerId| self.brokers.get(id).is_some_and(|b| b.host_state != BrokerState::Suspended);
+        let is_running =
+            |id: &&BrokerId| self.brokers.get(**id).is_some_and(|b| b.host_state != BrokerState::Suspended);
         match brokers.iter().find(is_running) {
             Some(running) => {
                 predicted_effect(CommandEffectSeverity::Refused, format!("Broker {running} is not suspended."))
@@ -484,11 +526,11 @@ impl Observer {
     }
 
     fn predict_broker_removal(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
-        let down = match self.resolve_brokers(selector) {
+        let down = match self.resolver.resolve_brokers(selector) {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),
         };
-        if let Some(voter) = self.voters().into_iter().find(|voter| down.contains(voter)) {
+        if let Some(voter) = self.brokers.voters(self.image).into_iter().find(|voter| down.contains(voter)) {
             return predicted_effect(
                 CommandEffectSeverity::Refused,
                 format!("Broker {voter} votes in the metadata quorum."),
@@ -508,13 +550,13 @@ impl Observer {
         &self,
         is_cut: impl Fn(BrokerId, BrokerId) -> bool,
     ) -> Option<PredictedCommandEffect> {
-        let controller = self.controller?;
+        let controller = self.controller.active()?;
         let is_left = |voter: &&BrokerId| {
-            let is_separated = is_cut(controller, **voter) || self.is_cut_between(controller, **voter);
+            let is_separated = is_cut(controller, **voter) || self.faults.is_cut_between(controller, **voter);
             **voter == controller || (self.is_up(**voter) && !is_separated)
         };
         let (others, _, needed) = self.voter_counts_without(&[controller]);
-        if others < needed || self.voters().iter().filter(is_left).count() >= needed {
+        if others < needed || self.brokers.voters(self.image).iter().filter(is_left).count() >= needed {
             return None;
         }
         let after = format_milliseconds(self.setup.cluster.broker_session_timeout_ms);
@@ -525,9 +567,12 @@ impl Observer {
     }
 
     fn predict_heal(&self) -> Option<PredictedCommandEffect> {
-        match self.faults.len() {
+        match self.faults.active().len() {
             0 => predicted_effect(CommandEffectSeverity::Harmless, "There is nothing to heal."),
-            1 => predicted_effect(CommandEffectSeverity::Harmless, format!("Ends one fault: {}.", self.faults[0].text)),
+            1 => predicted_effect(
+                CommandEffectSeverity::Harmless,
+                format!("Ends one fault: {}.", self.faults.active()[0].text),
+            ),
             faults => predicted_effect(
                 CommandEffectSeverity::Harmless,
                 format!("Ends {faults} faults, and starts brokers that are down."),
@@ -538,7 +583,7 @@ impl Observer {
     fn predict_link_cut(&self, link: &LinkSelector) -> Option<PredictedCommandEffect> {
         let links: BTreeSet<(BrokerId, BrokerId)> = link.directed_links().into_iter().collect();
         let mut ends = link.from.iter().chain(&link.to).filter(|end| **end != CLIENTS);
-        if let Some(unknown) = ends.find(|id| !self.brokers.contains_key(id)) {
+        if let Some(unknown) = ends.find(|id| !self.brokers.contains(**id)) {
             return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
         }
         // A fetch needs both directions, for the request and the response.
@@ -548,7 +593,7 @@ impl Observer {
         }
         let mut impact = OutageForecast::default();
         for partition in self.partitions.iter() {
-            let Some(leader) = partition.reachable_leader(&self.liveness) else { continue };
+            let Some(leader) = partition.reachable_leader(self.liveness) else { continue };
             let lost = partition.state.isr.iter().filter(|broker| is_cut(leader, **broker)).count();
             impact.fewer_in_sync += usize::from(lost > 0);
             let left = partition.state.isr.len() - lost;
@@ -557,8 +602,8 @@ impl Observer {
             }
         }
         let cluster = &self.setup.cluster;
-        let fenced = self.controller.and_then(|controller| {
-            self.brokers.keys().copied().find(|broker| is_cut(controller, *broker) && self.is_up(*broker))
+        let fenced = self.controller.active().and_then(|controller| {
+            self.brokers.ids().find(|broker| is_cut(controller, *broker) && self.is_up(*broker))
         });
         let mut sentences = Vec::new();
         if let Some(fenced) = fenced {
@@ -602,7 +647,7 @@ impl Observer {
     }
 
     fn predict_slow_disk(&self, selector: &BrokerSelector, by: Duration) -> Option<PredictedCommandEffect> {
-        let slow = match self.resolve_brokers(selector) {
+        let slow = match self.resolver.resolve_brokers(selector) {
             Ok(slow) => slow,
             Err(reason) => return rejection_effect(&reason),
         };

@@ -1,7 +1,7 @@
 //! Predicts the effects of commands on topics and partitions: changes, elections and reassignments.
 
-use super::super::Observer;
 use super::super::partition::ObservedPartition;
+use super::Forecaster;
 use super::{
     PLANNED_MAX, format_bytes, format_partition_count, format_replica_count, known_log_bytes, predicted_effect,
     rejection_effect,
@@ -14,7 +14,7 @@ use kafkarium_command::{Command, TopicCommand, resolve_selector};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect};
 
-impl Observer {
+impl Forecaster<'_> {
     pub(super) fn predict_topic_command(&self, command: &TopicCommand) -> Option<PredictedCommandEffect> {
         let find = |name: &str| self.image.topic_by_name(name);
         let missing =
@@ -25,7 +25,7 @@ impl Observer {
             }
             TopicCommand::Create { replicas: Some(replicas), .. } => {
                 // Brokers that are down count: they create their replicas when they are back.
-                let known = self.brokers.values().filter(|node| !node.is_controller_only).count();
+                let known = self.brokers.iter().filter(|node| !node.is_controller_only).count();
                 let requested = usize::try_from(*replicas).unwrap_or(0);
                 (requested > known).then(|| {
                     predicted_effect(
@@ -60,13 +60,13 @@ impl Observer {
                 )
             }
             TopicCommand::DeleteRecords { partition, before } => {
-                let Some(known) = self.find_partition(partition) else {
+                let Some(known) = self.partitions.find(partition) else {
                     return predicted_effect(
                         CommandEffectSeverity::Refused,
                         format!("There is no partition {partition}."),
                     );
                 };
-                let replica = known.replica_report(known.reachable_leader(&self.liveness)?)?;
+                let replica = known.replica_report(known.reachable_leader(self.liveness)?)?;
                 let until = before.or(known.high_watermark)?;
                 let down = until.min(replica.log_end) - replica.log_start;
                 (down > 0).then(|| {
@@ -83,10 +83,10 @@ impl Observer {
     pub(super) fn predict_unclean_election(&self, named: &[PartitionArg]) -> Option<PredictedCommandEffect> {
         let mut lost = Vec::new();
         for name in named {
-            let Some(partition) = self.find_partition(name) else {
+            let Some(partition) = self.partitions.find(name) else {
                 return predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {name}."));
             };
-            if partition.reachable_leader(&self.liveness).is_some() {
+            if partition.reachable_leader(self.liveness).is_some() {
                 continue;
             }
             // The replica that the controller elects, which may not have the most records: the last leader, else the first replica that is up.
@@ -155,7 +155,7 @@ impl Observer {
         let placed = |partition: &ObservedPartition| {
             let state = &partition.state;
             let stays = |broker: &&BrokerId| !state.removing.contains(broker);
-            let leader = partition.reachable_leader(&self.liveness);
+            let leader = partition.reachable_leader(self.liveness);
             let size = leader.and_then(|leader| partition.replica_report(leader));
             CurrentPartitionPlacement {
                 partition: PartitionArg {
@@ -185,7 +185,7 @@ impl Observer {
         if self.partitions.len() > PLANNED_MAX {
             return predicted_effect(CommandEffectSeverity::Notice, "With --dry-run it shows what would move.");
         }
-        let command = match resolve_selector(command.clone(), |selector| self.resolve_brokers(selector)) {
+        let command = match resolve_selector(command.clone(), |selector| self.resolver.resolve_brokers(selector)) {
             Ok(command) => command,
             Err(reason) => return rejection_effect(&reason),
         };
@@ -205,13 +205,13 @@ impl Observer {
         named: &[PartitionArg],
         to: &[BrokerId],
     ) -> Option<PredictedCommandEffect> {
-        if let Some(unknown) = to.iter().find(|id| self.brokers.get(id).is_none_or(|node| node.is_controller_only)) {
+        if let Some(unknown) = to.iter().find(|id| self.brokers.get(**id).is_none_or(|node| node.is_controller_only)) {
             return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
         }
         let mut copied = 0;
         let mut unreported = 0;
         for name in named {
-            let Some(partition) = self.find_partition(name) else {
+            let Some(partition) = self.partitions.find(name) else {
                 return predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {name}."));
             };
             let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a change is harmless only if it is so on every broker, because each can have defaults of its own.
 
-use super::{Observer, predicted_effect};
+use super::{Forecaster, predicted_effect};
 use kafkarium_command::retention::Retention;
 use kafkarium_command::{Command, ConfigResourceArg};
 use kafkarium_engine::controller::config_entries::topic_entries;
@@ -12,7 +12,7 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect};
 use std::collections::BTreeMap;
 
-impl Observer {
+impl Forecaster<'_> {
     pub(super) fn predict_retention_change(&self, command: &Command) -> Option<PredictedCommandEffect> {
         // The same command can add partitions.
         let other = if let Command::Topic(topic) = command { self.predict_topic_command(topic) } else { None };
@@ -28,7 +28,7 @@ impl Observer {
         let Some((entity, set, delete)) = command.config_changes() else { return false };
         let resource = match entity {
             ConfigResourceArg::Topic(name) if self.image.topic_ids.contains_key(&name) => ConfigResource::Topic(name),
-            ConfigResourceArg::Broker(selector) => match self.resolve_brokers(&selector).as_deref() {
+            ConfigResourceArg::Broker(selector) => match self.resolver.resolve_brokers(&selector).as_deref() {
                 Ok([id]) => ConfigResource::Broker(*id),
                 _ => return false,
             },
@@ -38,7 +38,7 @@ impl Observer {
         let mut values = self.image.configs.get(&resource).cloned().unwrap_or_default();
         values.extend(set.iter().map(|setting| (setting.key.clone(), setting.value.clone())));
         values.retain(|name, _| !delete.contains(name));
-        let mut changed = MetadataImage::clone(&self.image);
+        let mut changed = MetadataImage::clone(self.image);
         changed.configs.insert(resource.clone(), values);
 
         // A default reaches topics that inherit their policy, and topics that have chosen to delete.
@@ -46,10 +46,10 @@ impl Observer {
             ConfigResource::Topic(_) => vec![image.configs.get(&resource).cloned().unwrap_or_default()],
             _ => vec![BTreeMap::new(), BTreeMap::from([("cleanup.policy".to_owned(), "delete".to_owned())])],
         };
-        overrides(&self.image).iter().zip(&overrides(&changed)).all(|(old, new)| {
-            self.brokers.keys().all(|broker| {
-                let before = self.retention_on(&self.image, *broker, old);
-                let after = self.retention_on(&changed, *broker, new);
+        overrides(self.image).iter().zip(&overrides(&changed)).all(|(old, new)| {
+            self.brokers.ids().all(|broker| {
+                let before = self.retention_on(self.image, broker, old);
+                let after = self.retention_on(&changed, broker, new);
                 before.zip(after).is_some_and(|(before, after)| !after.deletes_more_than(before))
             })
         })

@@ -7,15 +7,22 @@
 //! Not here: events and their causes (`events`).
 
 pub(super) mod detail;
-pub(super) mod failover_counts;
+mod detail_view;
+pub(super) mod elections;
+mod failover_counts;
 pub(super) mod partition;
 pub(super) mod ranked_set;
 mod topic_tree;
 pub(super) mod topics;
 
+pub(super) use detail_view::PartitionDetailReader;
+
+use super::diagnosis::BrokerIoAnomalyDetector;
 use super::shared_map::CowMap;
-use kafkarium_engine::observe::ReplicaStateReport;
+use kafkarium_command::PartitionArg;
+use kafkarium_engine::observe::{ReplicaRole, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
+use kafkarium_view::ledger::RecordsByPartition;
 use kafkarium_view::{
     CollapsedPartitions, InternalTopicCounts, PartitionHealthCounts, PartitionName, PartitionRow, PartitionRowOrder,
     PartitionSeverity, PipelineTopic, UnhealthyPartition, ViewRequest, VisiblePartitionRows,
@@ -29,6 +36,8 @@ use std::sync::Arc;
 use topic_tree::{TopicTree, TreeRow};
 use topics::ObservedTopics;
 
+/// How many partitions with a problem are searched for a symptom or a cause.
+const SEARCHED_MAX: usize = 200;
 /// The approximate size of a name in a sorted set.
 const NAME_BYTES: usize = 48;
 
@@ -266,7 +275,7 @@ pub(crate) struct ObservedPartitions {
     rates: BTreeMap<PartitionId, PartitionRateMeters>,
     /// How often an attached cluster is asked for offsets; 0 if every report has new ones.
     #[serde(skip)]
-    pub(super) poll_period_ms: u64,
+    poll_period_ms: u64,
     /// How many rows were built or compared for views. A test compares it with the size of the window.
     #[serde(skip)]
     pub(super) rows_touched: usize,
@@ -586,5 +595,50 @@ impl ObservedPartitions {
         let [tree, their_tree] = [tally, theirs].map(|tally| tally.listing.tree.as_ref().unwrap_or(&no_tree));
         let listed = tally.listing.rows.unshared_bytes(&theirs.listing.rows) + tree.unshared_bytes(their_tree);
         own + names + attention + listed + tally.shares.len() * 64 + tally.topics.unshared_bytes(&theirs.topics)
+    }
+
+    /// The partition that the argument of a command names.
+    pub(super) fn find(&self, partition: &PartitionArg) -> Option<&ObservedPartition> {
+        self.by_name(&partition.topic, partition.partition)
+    }
+
+    pub(super) fn set_poll_period_ms(&mut self, period_ms: u64) {
+        self.poll_period_ms = period_ms;
+    }
+
+    /// At most [`SEARCHED_MAX`] partitions that are not healthy, worst first.
+    pub(super) fn worst_first(&self) -> impl Iterator<Item = &ObservedPartition> {
+        self.unhealthy().take(SEARCHED_MAX).filter_map(|id| self.get(id))
+    }
+
+    /// A partition in which a broker is out of sync, and reaches a leader to fetch from.
+    pub(super) fn find_to_catch_up(
+        &self,
+        broker: BrokerId,
+        io: &BrokerIoAnomalyDetector,
+        is_attached: bool,
+    ) -> Option<&ObservedPartition> {
+        self.worst_first().find(|partition| {
+            let state = &partition.state;
+            let is_out_of_sync = state.replicas.contains(&broker) && !state.isr.contains(&broker);
+            let Some(leader) = partition.counted.leader.filter(|_| is_out_of_sync) else { return false };
+
+            // A leader may not have learned of its election yet. An attached cluster does not report roles.
+            let has_taken_over = partition
+                .replica_report(leader)
+                .is_some_and(|report| report.role == ReplicaRole::Leader && report.leader_epoch >= state.leader_epoch);
+            (is_attached || has_taken_over) && !io.is_link_silent(leader, broker)
+        })
+    }
+
+    /// The sum of these records over the partitions without a leader.
+    pub(super) fn count_unavailable(&self, records: &RecordsByPartition) -> u64 {
+        if self.health_counts().no_leader == 0 {
+            return 0;
+        }
+        let leaderless = records.iter().filter(|(name, _)| {
+            self.by_name(&name.topic, name.partition).is_some_and(|known| known.counted.leader.is_none())
+        });
+        leaderless.map(|(_, count)| count).sum()
     }
 }

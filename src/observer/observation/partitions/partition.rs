@@ -6,11 +6,14 @@
 //!
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
+use super::super::broker::ObservedBroker;
+use super::super::brokers::ObservedBrokers;
 use crate::meter::RateMeter;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::PartitionWriteState;
 use kafkarium_view::{
     CollapsedPartitions, LeaderCandidates, PartitionName, PartitionRow, PartitionSeverity, ReplicaSyncStatus,
     ReplicaView,
@@ -543,6 +546,23 @@ impl ObservedPartition {
             (PartitionSeverity::Stalled, Some(broker)) => format!("waits for {broker}"),
             _ if !self.state.adding.is_empty() => format!("moves to {}", join_ids(&self.state.adding)),
             _ => String::new(),
+        }
+    }
+
+    /// What happens to a write with `acks=all`.
+    pub(crate) fn write_state(&self, brokers: &ObservedBrokers) -> PartitionWriteState {
+        let ObservedPartition { state, min_isr, counted, .. } = self;
+        let Some(leader) = counted.leader else { return PartitionWriteState::NoLeader };
+        if state.isr.len() < state.replicas.len().min(*min_isr as usize) {
+            PartitionWriteState::NotEnoughReplicas
+        } else if brokers.get(leader).is_some_and(ObservedBroker::has_full_disk) {
+            PartitionWriteState::DiskFull
+        } else if counted.severity == PartitionSeverity::Stalled {
+            PartitionWriteState::Stalled { waits_for: self.blocking_broker(counted.severity, brokers.liveness()) }
+        } else if *min_isr == 0 {
+            PartitionWriteState::Unknown
+        } else {
+            PartitionWriteState::Accepted
         }
     }
 }

@@ -8,7 +8,7 @@
 //!
 //! Structures are maps with the names of their fields, variants have their names. So a later version can read the file
 //! if a new field has a default (`#[serde(default)]`) and a renamed one has an alias (`#[serde(alias)]`):
-//! `tests/formats` has a file of each version. Everything that implements `Serialize` for an [`Observer`] is part of
+//! `tests/formats` has a file of each version. `stored_state` has the fields of a state, and every type in them is part of
 //! the format.
 //!
 //! Invariants: a file has at most [`SIZE_MAX`] bytes, and decompressed [`CONTENT_MAX`]; if necessary the oldest states
@@ -167,7 +167,7 @@ fn decode(packed: &[u8]) -> Result<ClusterStateRecording, RecordingFileError> {
     if more > 0 || !follows.is_empty() {
         return Err(RecordingFileError::Damaged("there is more in it than there should be".to_owned()));
     }
-    recording.present.events.fill_missing_details(super::stored_faults::migrate_event);
+    recording.present.timeline.events_mut().fill_missing_details(super::stored_faults::migrate_event);
     Ok(recording)
 }
 

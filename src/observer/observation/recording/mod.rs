@@ -3,4 +3,5 @@
 pub mod file;
 pub(super) mod past;
 pub mod recorder;
-pub(super) mod stored_faults;
+mod stored_faults;
+mod stored_state;

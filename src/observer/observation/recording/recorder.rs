@@ -91,7 +91,7 @@ impl ClusterStateRecorder {
         let mut recorder = ClusterStateRecorder::default();
         for observer in frames {
             let at_ms = observer.time().at_ms;
-            let last_event_id = observer.events.last_id();
+            let last_event_id = observer.timeline.events().last_id();
             let is_first_after_event = recorder.frames.back().is_none_or(|before| last_event_id > before.last_event_id);
             recorder.frames.push_back(ObserverRecordingFrame {
                 at_ms,
@@ -128,7 +128,7 @@ impl ClusterStateRecorder {
     /// Records a state, if one is due. Called after every round of snapshots.
     pub fn record_if_due(&mut self, live: &Observer) {
         let at_ms = live.time().at_ms;
-        let last_event_id = live.events.last_id();
+        let last_event_id = live.timeline.events().last_id();
         if let Some(newest) = self.frames.back() {
             let has_new_event = last_event_id > newest.last_event_id;
             // Events can arrive while the cluster is paused.

@@ -9,6 +9,7 @@ use kafkarium_faults::{ActiveFault, FaultGlyphKind, FaultId, FaultKind, FaultyCo
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{FaultBadge, TimelineEventKind};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::borrow::Cow;
 
 #[derive(Serialize, Deserialize)]
 struct StoredFault {
@@ -49,7 +50,7 @@ pub(crate) fn serialize<S: Serializer>(faults: &[ActiveFault], serializer: S) ->
     }))
 }
 
-pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<ActiveFault>, D::Error> {
+pub(crate) fn deserialize<'de, 'a, D: Deserializer<'de>>(deserializer: D) -> Result<Cow<'a, [ActiveFault]>, D::Error> {
     let fault = |(index, stored): (u64, StoredFault)| {
         let StoredIdentity { ids, kind, label } =
             stored.identity.unwrap_or_else(|| migrate_fault(index, &stored.active));

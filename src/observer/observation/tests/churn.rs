@@ -4,6 +4,7 @@ use super::*;
 use crate::client_counters::{
     ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
 };
+use crate::observation::disk_loss::ObservedDiskRecordLoss;
 use kafkarium_protocol::ids::ConnectionId;
 
 /// The report of a client that has read a topic in a group.
@@ -30,7 +31,15 @@ fn a_deleted_topic_is_in_no_collection() {
     host.report_snapshots();
     let led = observe::EventKind::BecameLeader { partition, leader_epoch: 0, log_end: 0, high_watermark: 0 };
     let event = host.event(broker_id(1), None, led);
-    host.observer.record_disk_loss(event, partition, 0, None, true, true);
+    let loss = ObservedDiskRecordLoss {
+        at_ms: host.now_ms,
+        event,
+        from: 0,
+        until: None,
+        is_certain: true,
+        is_permanent: true,
+    };
+    host.observer.brokers.disk_losses_mut().record(partition, loss);
     host.advance(100);
     host.report_snapshots();
     host.observer.apply_client_counts(&[traffic(topic, "billing")], |_| None);
@@ -50,7 +59,7 @@ fn a_client_id_that_stays_does_not_collect_deleted_groups() {
     let mut host = FakeHost::new(1);
     for number in 0..1_000 {
         host.observer.apply_client_counts(&[traffic(orders(0).topic, &format!("group-{number}"))], |_| None);
-        let (_, client) = host.observer.flows.clients().next().expect("one client");
+        let (_, client) = host.observer.clients.traffic().clients().next().expect("one client");
         assert!((1..=65).contains(&client.groups.len()), "{}", client.groups.len());
     }
 }

@@ -1,0 +1,137 @@
+//! Reads groups together with the partitions that they use: their lag, and the readers of a topic.
+
+use super::super::Observer;
+use super::coordinators::{GroupObservationInputs, format_member_count};
+use crate::observation::coordinators::CoordinatorSnapshots;
+use crate::observation::coordinators::ObservedCoordinators;
+use crate::observation::groups::ObservedGroups;
+use crate::observation::partition::LivenessByBroker;
+use crate::observation::partitions::ObservedPartitions;
+use crate::pipelines::client_traffic::ObservedClientTraffic;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_protocol::ids::PartitionId;
+use kafkarium_view::ClusterTime;
+use kafkarium_view::{GroupsScreenData, GroupsViewParameters};
+use kafkarium_view::{PartitionCommittedOffsetsView, PartitionName};
+use std::sync::Arc;
+
+/// The maximum number of groups that are listed as readers of a partition.
+const READERS_MAX: usize = 100;
+
+/// The lag of a group in an attached cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AttachedGroupLag {
+    /// No committed offset is known.
+    None,
+    /// A broker has still to report the end of a partition.
+    Pending,
+    Records(u64),
+}
+
+/// Combines groups and clients with the partitions that they use.
+pub(crate) struct ClientReader<'a> {
+    pub(super) time: ClusterTime,
+    pub(super) liveness: &'a LivenessByBroker,
+    pub(super) image: &'a MetadataImage,
+    pub(super) partitions: &'a ObservedPartitions,
+    pub(super) coordinators: &'a ObservedCoordinators,
+    pub(super) coordinated: &'a CoordinatorSnapshots,
+    pub(super) groups: &'a ObservedGroups,
+    pub(super) traffic: &'a ObservedClientTraffic,
+}
+
+impl<'a> ClientReader<'a> {
+    pub(crate) fn new(observer: &'a Observer) -> ClientReader<'a> {
+        ClientReader {
+            time: observer.timeline.time(),
+            liveness: observer.brokers.liveness(),
+            image: observer.metadata.image(),
+            partitions: &observer.partitions,
+            coordinators: &observer.coordinators,
+            coordinated: observer.coordinators.snapshots(),
+            groups: observer.coordinators.groups(),
+            traffic: observer.clients.traffic(),
+        }
+    }
+
+    /// What [`ObservedGroups`] needs to know about partitions and coordinators.
+    pub(crate) fn group_lookups(&self) -> GroupObservationInputs<'_> {
+        self.coordinators.group_lookups(self.partitions, self.liveness)
+    }
+
+    /// The present users of a topic, a line each: groups that read it, and whether it is written to.
+    pub(crate) fn describe_topic_usage(&self, topic: &str) -> Vec<String> {
+        let groups = self
+            .groups
+            .groups_reading_topic(topic, &self.group_lookups())
+            .into_iter()
+            .map(|(name, count, behind)| format!("{name} reads it: {}, lag {behind}", format_member_count(count)));
+        let written = self.partitions.iter().filter(|partition| *partition.name.topic == *topic);
+        let rate: u64 = written.map(|partition| partition.counted.records_per_s).sum();
+        let writes = (rate > 0).then(|| format!("a producer writes to it: {rate} records a second"));
+        groups.chain(writes).collect()
+    }
+
+    /// The partitions with committed offsets of these groups: their lag depends on the ends of these.
+    pub(crate) fn partitions_read_by(&self, groups: &[Arc<str>]) -> Vec<PartitionId> {
+        let mut ids = Vec::new();
+        for (topic, partitions) in groups.iter().filter_map(|group| self.groups.committed_offsets(group)).flatten() {
+            let Some(id) = self.image.topic_ids.get(&**topic) else { continue };
+            ids.extend(partitions.keys().map(|number| PartitionId::new(*id, *number)));
+        }
+        ids.sort();
+        ids.dedup();
+        ids
+    }
+
+    /// The lag of a group. It is only known if its offsets are recent, and the end of every partition is known.
+    pub(crate) fn group_lag(&self, group: &str) -> AttachedGroupLag {
+        let is_unreported = |(topic, number): (&Arc<str>, &i32)| {
+            let partition = self.partitions.by_name(topic, *number);
+            partition.is_some_and(|one| one.high_watermark.is_none() && one.reachable_leader(self.liveness).is_some())
+        };
+        if self.groups.has_stale_offsets(group, self.time.at_ms) {
+            return AttachedGroupLag::Pending;
+        }
+        let committed = self.groups.committed_offsets(group).into_iter().flatten();
+        let mut keys = committed.flat_map(|(topic, all)| all.keys().map(move |number| (topic, number)));
+        match keys.any(is_unreported) {
+            true => AttachedGroupLag::Pending,
+            false => {
+                let end = |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
+                let stats = self.groups.predicate_stats(group, &self.group_lookups(), end);
+                let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
+                lag.map_or(AttachedGroupLag::None, AttachedGroupLag::Records)
+            }
+        }
+    }
+
+    /// A partition with its replicas, and the groups that read it.
+    pub(crate) fn partition_with_committed_offsets(
+        &self,
+        name: &PartitionName,
+    ) -> Option<PartitionCommittedOffsetsView> {
+        let row = self.partitions.by_name(&name.topic, name.partition)?.row(self.liveness);
+        Some(PartitionCommittedOffsetsView {
+            row,
+            groups: self.groups.committed_offsets_in_partition(name, READERS_MAX),
+        })
+    }
+
+    /// The groups and transactional ids.
+    pub(crate) fn groups_view(&self, request: &GroupsViewParameters) -> GroupsScreenData {
+        let mut view = self.groups.view(request, &self.group_lookups());
+        if let Some(detail) = &mut view.detail {
+            for member in &mut detail.members {
+                member.measured = self.traffic.client_metrics(&member.client, &member.host);
+                member.throttle_ms = self.traffic.max_throttle_ms(&member.client, &member.host);
+            }
+            self.fill_read_replicas(detail);
+        }
+        self.fill_share_partitions(&mut view);
+
+        let (transactions, transactional_ids) =
+            self.coordinated.transaction_rows(self.liveness, request.row_count, self.time.wall_ms);
+        GroupsScreenData { transactions, transactional_ids, ..view }
+    }
+}

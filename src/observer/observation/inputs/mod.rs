@@ -1,0 +1,171 @@
+//! Passes what a host reports to the parts of the [`Observer`], in the order that they depend on each other. This file has the inputs that
+//! concern one or two parts: time, addresses, faults, clients and the ledger.
+//!
+//! Not here: the events of brokers (`events/describe`), and the inputs that only an attached cluster has (`attached`).
+
+mod brokers;
+mod metadata;
+pub(super) mod partitions;
+mod snapshots;
+
+use super::{HostEventDescription, NetworkLinkReport, Observer};
+use crate::client_counters::ConnectionTrafficReport;
+use crate::client_errors::{ClientErrorLog, SERIES_GAP_MS};
+use crate::pipelines::client_traffic::{LocalProcess, ObservedClientTraffic};
+use crate::rules::InvariantViolation;
+use kafkarium_engine::observe::CausalEventId;
+use kafkarium_faults::{ActiveFault, FaultCategory, FaultId};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use kafkarium_view::ClusterTime;
+use kafkarium_view::ledger::LedgerReport;
+use std::mem::discriminant;
+use std::path::Path;
+
+impl Observer {
+    /// Sets the time of all data that is passed in from now on. Called before each round of snapshots.
+    pub fn set_time(&mut self, moment: ClusterTime) {
+        if discriminant(&moment.clock) != discriminant(&self.timeline.time().clock) {
+            self.changes.record_state_change();
+        }
+
+        let is_attached = self.host.is_attached();
+        let totals = self.partitions.health_counts();
+        let input_rate = if is_attached { totals.records_in_per_s } else { self.brokers.bytes_in_per_s() };
+        self.timeline.advance(moment, totals.no_leader + totals.stalled, input_rate);
+
+        self.brokers.sample_rates(moment.at_ms, &self.partitions, is_attached);
+        self.partitions.topics_mut().sample_rates(moment.at_ms);
+    }
+
+    /// The same for a cluster whose time can stop or be slow while the wall clock runs.
+    pub fn set_real_time(&mut self, moment: ClusterTime) {
+        self.timeline.track_wall_clock(moment);
+        self.set_time(moment);
+    }
+
+    /// Sets the addresses for clients.
+    pub fn set_bootstrap_servers(&mut self, servers: String) {
+        self.host.set_bootstrap_servers(servers);
+        self.changes.record_state_change();
+    }
+
+    /// Sets the URL of the HTTP interface.
+    pub fn set_http_url(&mut self, url: &str) {
+        self.host.set_http_url(url);
+        self.changes.record_state_change();
+    }
+
+    /// Sets the folder with the settings for secured clients.
+    pub fn set_settings_dir(&mut self, folder: &Path) {
+        self.host.set_settings_dir(folder);
+        self.changes.record_state_change();
+    }
+
+    /// Sets a notice about this machine that the user must know: `machine stalled 1.2 s`.
+    pub fn set_machine_notice(&mut self, notice: Option<String>) {
+        if self.host.notice() != notice.as_deref() {
+            self.host.set_notice(notice);
+            self.changes.record_state_change();
+        }
+    }
+
+    /// Adds an event of the host. The returned id is the cause of what follows.
+    pub fn record_host_event(&mut self, note: HostEventDescription) -> CausalEventId {
+        self.timeline.record_host_event(note)
+    }
+
+    /// Events are missing: from here on, losses and violations may have gone unseen.
+    pub fn record_event_gap(&mut self) {
+        self.rules.record_event_gap(&mut self.timeline);
+    }
+
+    /// Stores the result of a rule. Only the first violation counts: most of the others follow from it.
+    pub fn record_invariant_result(&mut self, result: Result<(), InvariantViolation>) {
+        self.rules.record_result(result, &mut self.timeline);
+    }
+
+    /// Sets the active faults, the newest first, and ends the events of all others.
+    pub fn set_faults(&mut self, faults: Vec<ActiveFault>) {
+        if self.faults.set_active(faults, &mut self.timeline) {
+            self.brokers.set_fault_badges(self.faults.active());
+            self.changes.record_state_change();
+        }
+    }
+
+    /// Records the start of faults. The event lasts as long as one of them; without faults it has no duration.
+    pub fn record_fault_event(
+        &mut self,
+        category: FaultCategory,
+        text: String,
+        brokers: &[BrokerId],
+        faults: Vec<FaultId>,
+    ) -> CausalEventId {
+        self.faults.record_start(category, text, brokers, faults, &mut self.timeline)
+    }
+
+    /// Sets the faults and the traffic of links.
+    pub fn set_links(&mut self, reports: Vec<NetworkLinkReport>) {
+        self.faults.set_links(reports, self.timeline.now_ms());
+    }
+
+    /// Applies the brokers' counts of their clients since the last call. `process_of` finds the process of a connection.
+    pub fn apply_client_counts(
+        &mut self,
+        connections: &[ConnectionTrafficReport],
+        process_of: impl Fn(ConnectionId) -> Option<LocalProcess>,
+    ) {
+        let groups = self.coordinators.groups();
+        let traffic = self.clients.traffic_mut();
+        traffic.forget_deleted_groups(groups.len(), |group| groups.contains(group));
+        traffic.apply_counts(connections, process_of, &self.timeline.time());
+    }
+
+    /// Replaces the counts of clients by those of another observer.
+    pub fn set_client_traffic(&mut self, traffic: ObservedClientTraffic) {
+        *self.clients.traffic_mut() = traffic;
+    }
+
+    /// Replaces the errors of clients by the host's newest.
+    pub fn set_client_errors(&mut self, errors: ClientErrorLog) {
+        // The ages of listed errors change too.
+        if errors.series.last().is_some_and(|last| self.timeline.now_ms() < last.last_ms + 2 * SERIES_GAP_MS) {
+            self.changes.record_number_change();
+        }
+        self.clients.set_errors(errors);
+    }
+
+    /// Sets the newest report of the ledger.
+    pub fn set_ledger_report(&mut self, mut report: Option<LedgerReport>) {
+        if let Some(report) = &mut report {
+            // A recording needs only the sum.
+            report.counts.unavailable = self.partitions.count_unavailable(&std::mem::take(&mut report.readable_in));
+        }
+
+        if report.as_ref() != self.ledger.report() {
+            let lost_before = self.ledger.lost_count();
+            self.ledger.set_report(report);
+            self.on_ledger_change(lost_before);
+        }
+    }
+
+    /// Sets the losses of all producers, which include those of the ledger.
+    pub fn set_audit_report(&mut self, report: Option<LedgerReport>) {
+        if report.as_ref() != self.ledger.audit() {
+            let lost_before = self.ledger.lost_count();
+            self.ledger.set_audit(report);
+            self.on_ledger_change(lost_before);
+        }
+    }
+
+    fn on_ledger_change(&mut self, lost_before: u64) {
+        if self.ledger.lost_count() > lost_before {
+            self.on_records_lost();
+        }
+        self.changes.record_number_change();
+    }
+
+    /// The topics that were deleted since the last call.
+    pub fn take_deleted_topics(&mut self) -> Vec<String> {
+        self.metadata.take_deleted_topics()
+    }
+}

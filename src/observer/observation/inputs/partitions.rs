@@ -1,0 +1,140 @@
+//! Changes a partition, and keeps the events of its stalls and elections in step with it.
+
+use super::super::Observer;
+use super::super::event_ring::NewClusterEvent;
+use super::super::partition::{ObservedPartition, ObservedReplica};
+use super::super::partitions::PartitionSeverityChange;
+use kafkarium_engine::io::StoreLogSummary;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{PartitionSeverity, TimelineEventKind};
+
+/// How far an event can be ahead of the metadata, in milliseconds. A decision that is not committed by then came from a controller
+/// that had already been replaced.
+pub(in crate::observation) const UNCOMMITTED_MAX_MS: u64 = 1_000;
+
+impl Observer {
+    /// Applies the offsets of a dead broker's logs, as read from its store.
+    pub fn apply_stored_log_offsets(&mut self, broker: BrokerId, logs: &[StoreLogSummary]) {
+        for log in logs {
+            // This is called repeatedly while it is down. Known values change nothing, so that recorded states continue to share the partition.
+            let Some(partition) = self.partitions.get(log.partition) else { continue };
+            let is_known = |replica_report: &ObservedReplica| {
+                (replica_report.log_start, replica_report.log_end) == (log.start_offset, log.end_offset)
+            };
+            if partition.replica_report(broker).is_some_and(is_known) {
+                continue;
+            }
+            self.update_partition(log.partition, |partition| {
+                partition.set_stored_offsets(broker, log.start_offset, log.end_offset);
+                Some(())
+            });
+        }
+    }
+
+    /// Changes a partition, and updates what depends on it.
+    pub(in crate::observation) fn update_partition<T>(
+        &mut self,
+        id: PartitionId,
+        change: impl FnOnce(&mut ObservedPartition) -> Option<T>,
+    ) -> Option<T> {
+        let (changed, transition) =
+            self.partitions.update(id, self.timeline.now_ms(), self.brokers.liveness(), change)?;
+        if transition.from != transition.to {
+            self.on_severity_change(id, transition);
+        }
+        Some(changed)
+    }
+
+    fn on_severity_change(&mut self, id: PartitionId, transition: PartitionSeverityChange) {
+        self.changes.record_state_change();
+        let at_ms = self.timeline.now_ms();
+        if transition.from == PartitionSeverity::Stalled {
+            self.timeline.events_mut().end_for_partition(TimelineEventKind::HighWatermarkStalled, id, at_ms);
+        }
+        let Some(partition) = self.partitions.get(id) else { return };
+        if transition.to == PartitionSeverity::Stalled {
+            let waits_for = partition.blocking_broker(transition.to, self.brokers.liveness());
+            let fault =
+                waits_for.and_then(|broker| self.timeline.events().ongoing_outage_of(broker)).map(|entry| entry.event);
+            let text = match waits_for {
+                Some(broker) if partition.state.leader == Some(broker) => {
+                    format!("{}'s high watermark waits for the disk of its leader {broker}", partition.name)
+                }
+                Some(broker) => format!("{}'s high watermark waits for {broker}", partition.name),
+                None => format!("{}'s high watermark does not advance", partition.name),
+            };
+            let new = NewClusterEvent {
+                event: self.timeline.events_mut().allocate_host_event_id(),
+                cause: fault.or(partition.isr_change.map(|reported| reported.event)),
+                at_ms: partition.severity_since_ms,
+                kind: TimelineEventKind::HighWatermarkStalled,
+                text,
+                broker: waits_for,
+                partition: Some((id, partition.name.clone())),
+                is_ongoing: true,
+            };
+            self.timeline.events_mut().add_or_merge(new);
+        }
+    }
+
+    /// Counts a partition of a user's topic for the outage of the broker that has led it, if another one has taken over.
+    pub(in crate::observation) fn record_leader_change(
+        &mut self,
+        id: PartitionId,
+        deposed: Option<BrokerId>,
+        at_ms: u64,
+    ) {
+        if let Some(broker) = deposed
+            && self.partitions.get(id).is_some_and(|partition| !partition.name.is_internal())
+        {
+            self.brokers.record_leader_change(broker, at_ms);
+        }
+    }
+
+    /// Takes back elections that were reported and never committed.
+    pub(super) fn revert_uncommitted_elections(&mut self) {
+        let now_ms = self.timeline.now_ms();
+        for (id, since_ms) in self.elections.uncommitted().clone() {
+            let is_overdue = now_ms >= since_ms + UNCOMMITTED_MAX_MS;
+            let committed =
+                self.metadata.image().topics.get(&id.topic).and_then(|topic| topic.partitions.get(&id.partition));
+            let reported_epoch = self.partitions.get(id).map(|partition| partition.state.leader_epoch);
+
+            match (committed.cloned(), reported_epoch) {
+                // Nodes that have ended since their last report may know a new topic.
+                (None, _) if self.controller.active().is_none() || !is_overdue => continue,
+                (Some(committed), Some(reported_epoch)) if reported_epoch > committed.leader_epoch => {
+                    if !is_overdue {
+                        continue;
+                    }
+                    if committed.leader.is_some() {
+                        self.timeline.events_mut().end_for_partition(TimelineEventKind::LeaderLost, id, now_ms);
+                    }
+                    self.update_partition(id, |partition| {
+                        partition.revert_to_committed(committed);
+                        Some(())
+                    });
+                    self.changes.record_state_change();
+                }
+                _ => {}
+            }
+            self.elections.forget_uncommitted(id);
+        }
+    }
+
+    /// Updates the partitions with a replica on a broker whose availability has changed.
+    pub(in crate::observation) fn apply_liveness_to_partitions(&mut self) {
+        let changed = self.brokers.update_liveness();
+        if changed.is_empty() {
+            return;
+        }
+
+        let is_affected =
+            |partition: &&ObservedPartition| partition.state.replicas.iter().any(|broker| changed.contains(broker));
+        let affected: Vec<PartitionId> =
+            self.partitions.iter().filter(is_affected).map(|partition| partition.id).collect();
+        for id in affected {
+            self.update_partition(id, |_| Some(()));
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! The replicas of a partition in detail, for the Partition screen and the scene.
+//!
+//! Invariant: whether two logs diverge follows from their leader epochs, as in the brokers (KIP-101, KIP-279). It is checked only against a
+//! leader in the newest epoch, because the reports of two brokers are never from the same moment.
+//!
+//! Not here: the rows of the Cluster screen (`partition`), and texts.
+
+use super::super::Observer;
+use super::detail::{PastTruncation, UNKNOWN_OFFSET};
+use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
+use crate::observation::brokers::ObservedBrokers;
+use crate::observation::clients::ClientReader;
+use crate::observation::coordinators::CoordinatorSnapshots;
+use crate::observation::detail::PartitionDetailTracker;
+use crate::observation::partition::LivenessByBroker;
+use crate::observation::partitions::ObservedPartitions;
+use kafkarium_engine::observe::ReplicaRole;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::ClusterTime;
+use kafkarium_view::{
+    PartitionDetailRequest, PartitionDetailView, PartitionName, ProducerDetailView, ReplicaLogView, ReplicaView,
+    SCENE_PARTITIONS_MAX, SceneTopicView, TruncationStage, TruncationView, epoch_at,
+};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// How long a truncation is shown at least, in milliseconds of cluster time.
+const TRUNCATION_SHOWN_MS: u64 = 1_500;
+
+/// The offset up to which two logs are the same, by their leader epochs.
+fn common_prefix_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], leader_end: i64) -> i64 {
+    let end = own_end.min(leader_end);
+    let mut borders: Vec<i64> =
+        own.iter().chain(leader).map(|(_, start)| *start).filter(|start| *start < end).collect();
+    borders.sort();
+    let differ = |offset: &i64| match (epoch_at(own, *offset), epoch_at(leader, *offset)) {
+        (Some(own), Some(leader)) => own != leader,
+        // Older than the kept epochs of either log.
+        _ => false,
+    };
+    borders.into_iter().find(differ).unwrap_or(end)
+}
+
+/// Builds the details of partitions.
+pub(crate) struct PartitionDetailReader<'a> {
+    is_attached: bool,
+    time: ClusterTime,
+    brokers: &'a ObservedBrokers,
+    liveness: &'a LivenessByBroker,
+    partitions: &'a ObservedPartitions,
+    log_details: &'a PartitionDetailTracker,
+    coordinated: &'a CoordinatorSnapshots,
+    clients: ClientReader<'a>,
+}
+
+impl<'a> PartitionDetailReader<'a> {
+    pub(crate) fn new(observer: &'a Observer) -> PartitionDetailReader<'a> {
+        PartitionDetailReader {
+            is_attached: observer.host.is_attached(),
+            time: observer.timeline.time(),
+            brokers: &observer.brokers,
+            liveness: observer.brokers.liveness(),
+            partitions: &observer.partitions,
+            log_details: &observer.log_details,
+            coordinated: observer.coordinators.snapshots(),
+            clients: ClientReader::new(observer),
+        }
+    }
+
+    /// The details of a partition; `None` if it does not exist.
+    pub(crate) fn partition_detail_view(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
+        let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
+        let row = partition.row(self.liveness);
+        let report = |broker: BrokerId| {
+            let report = self.log_details.report(broker);
+            report.filter(|report| report.detail.partition == partition.id)
+        };
+        let replicas: Vec<ReplicaLogView> = row
+            .replicas
+            .iter()
+            .map(|bar| ReplicaLogView {
+                broker: bar.broker,
+                role: bar.role,
+                leader_epoch: partition.replica_report(bar.broker).map(|replica_report| replica_report.leader_epoch),
+                log_start: bar.log_start,
+                log_end: bar.log_end,
+                in_isr: bar.in_isr,
+                behind: bar.behind,
+                diverges_at: self.replica_divergence_offset(partition, bar),
+                batches_from: report(bar.broker).map_or(0, |report| report.detail.from),
+                // An attached cluster does not report batches.
+                batches: report(bar.broker).filter(|_| !self.is_attached).map(|report| Arc::clone(&report.batches)),
+                epochs: report(bar.broker).map(|report| Arc::clone(&report.epochs)).unwrap_or_default(),
+            })
+            .collect();
+        let of_leader = partition.state.leader.and_then(report).map(|report| &report.detail);
+        let producers = of_leader.map(|detail| detail.producers.as_slice()).unwrap_or_default();
+        let (previous, next) = self.partitions.neighbours(&row.name);
+        Some(Box::new(PartitionDetailView {
+            is_attached: self.is_attached,
+            previous,
+            next,
+            leader: partition.state.leader,
+            leader_epoch: row.leader_epoch,
+            isr: row.isr,
+            elr: row.elr,
+            min_isr: row.min_isr,
+            high_watermark: row.high_watermark,
+            records_per_s: row.records_per_s,
+            stalled_since_ms: row.stalled_since_ms,
+            writes: partition.write_state(self.brokers),
+            last_stable_offset: of_leader.map(|detail| detail.last_stable_offset).filter(|at| *at != UNKNOWN_OFFSET),
+            reason: row.reason,
+            producers: producers
+                .iter()
+                .map(|known| ProducerDetailView {
+                    state: *known,
+                    transactional_id: self
+                        .coordinated
+                        .transactional_id_of_producer(self.liveness, known.summary.producer_id),
+                })
+                .collect(),
+            producer_count: of_leader.map(|detail| detail.producer_count),
+            truncation: self.truncation_view(partition, &replicas),
+            follower_readers: self.clients.follower_fetch_consumers(partition),
+            name: row.name,
+            replicas,
+        }))
+    }
+
+    /// A partition and its neighbours; `None` if it does not exist.
+    pub(crate) fn scene_topic_view(&self, name: &PartitionName) -> Option<SceneTopicView> {
+        let id = self.partitions.by_name(&name.topic, name.partition)?.id.topic;
+        let first = name.partition - name.partition % SCENE_PARTITIONS_MAX;
+        let partitions = (first..first + SCENE_PARTITIONS_MAX).filter_map(|number| {
+            let changed_ms = self.partitions.by_name(&name.topic, number)?.row(self.liveness).leader_changed_ms;
+            let partition = PartitionName { partition: number, ..name.clone() };
+            Some((*self.partition_detail_view(&PartitionDetailRequest { partition, from: 0, to: 0 })?, changed_ms))
+        });
+        let partition_count = self.partitions.names_in_topic(&name.topic).count();
+        Some(SceneTopicView { id, partition_count, partitions: partitions.collect(), values: BTreeMap::new() })
+    }
+
+    /// The offset where a replica's log diverges from the leader's, if it has records beyond.
+    fn replica_divergence_offset(&self, partition: &ObservedPartition, bar: &ReplicaView) -> Option<i64> {
+        let leader = partition.state.leader.filter(|leader| *leader != bar.broker)?;
+        let ahead = partition.replica_report(leader)?;
+        let own = partition.replica_report(bar.broker)?;
+        if ahead.role != ReplicaRole::Leader || ahead.leader_epoch < partition.state.leader_epoch {
+            return None;
+        }
+        let at = match (self.log_details.report(bar.broker), self.log_details.report(leader)) {
+            (Some(one), Some(other)) if one.detail.partition == partition.id => {
+                common_prefix_end(&one.epochs, own.log_end, &other.epochs, ahead.log_end)
+            }
+            _ => own.log_end - i64::try_from(bar.to_truncate).unwrap_or(0),
+        };
+        let is_ahead_only = at == ahead.log_end && own.leader_epoch >= ahead.leader_epoch;
+        (at < own.log_end && !is_ahead_only).then_some(at)
+    }
+
+    fn truncation_view(&self, partition: &ObservedPartition, replicas: &[ReplicaLogView]) -> Option<TruncationView> {
+        let leader = partition.state.leader;
+        let leader_epoch = partition.state.leader_epoch;
+        let coming = replicas.iter().find_map(|replica| Some((replica, replica.diverges_at?, replica.log_end?)));
+        if let Some((replica, to, from)) = coming {
+            let is_up = matches!(liveness_of(self.liveness, replica.broker), BrokerAvailability::Up { .. });
+            let knows = replica.leader_epoch.is_some_and(|epoch| epoch >= leader_epoch);
+            let stage = if is_up && knows { TruncationStage::FindingDivergence } else { TruncationStage::Diverged };
+            let epoch = replica.epoch_at(from - 1);
+            let broker = replica.broker;
+            return Some(TruncationView {
+                broker,
+                leader,
+                from,
+                to,
+                epoch,
+                leader_epoch,
+                stage,
+                at_ms: None,
+                is_over: false,
+            });
+        }
+        let PastTruncation { broker, from, to, epoch, at_ms } = *self.log_details.last_truncation(partition.id)?;
+        let replica = replicas.iter().find(|replica| replica.broker == broker)?;
+        let is_fresh = self.time.at_ms.saturating_sub(at_ms) < TRUNCATION_SHOWN_MS;
+        let stage = if is_fresh || replica.log_end? <= to && !replica.in_isr {
+            TruncationStage::Truncated
+        } else {
+            TruncationStage::Rejoining
+        };
+        let is_over = stage == TruncationStage::Rejoining && replica.in_isr;
+        Some(TruncationView { broker, leader, from, to, epoch, leader_epoch, stage, at_ms: Some(at_ms), is_over })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn logs_diverge_where_their_epochs_do() {
+        let old = [(6, 604), (7, 772)];
+        let new = [(6, 604), (7, 772), (8, 840)];
+        assert_eq!(common_prefix_end(&old, 854, &new, 873), 840, "fourteen that no other replica has");
+        assert_eq!(common_prefix_end(&old, 830, &new, 873), 830, "behind, and the same");
+        assert_eq!(common_prefix_end(&new, 866, &new, 873), 866);
+        assert_eq!(common_prefix_end(&old, 854, &new, 840), 840, "the new leader has written nothing yet");
+        assert_eq!(common_prefix_end(&[(7, 772), (9, 850)], 854, &new, 873), 840);
+    }
+
+    #[test]
+    fn discarded_epochs_cause_no_divergence() {
+        assert_eq!(common_prefix_end(&[(5, 10), (7, 772)], 800, &[(7, 790)], 873), 800);
+        assert_eq!(common_prefix_end(&[], 800, &[(7, 790)], 873), 800);
+    }
+}

@@ -1,0 +1,145 @@
+//! Assembles the views and reports of an [`Observer`] from its readers.
+
+use super::brokers::{BrokerCardReader, QuorumReader};
+use super::clients::ClientReader;
+use super::diagnosis::{ClusterDiagnosisReport, Diagnoser};
+use super::explain::Explainer;
+use super::health::HealthReader;
+use super::impact::FaultImpactReader;
+use super::partitions::PartitionDetailReader;
+use super::report::ReportReader;
+use super::{Observer, topics};
+use kafkarium_engine::observe::BrokerSnapshotScope;
+use kafkarium_view::assessment::Finding;
+use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
+use kafkarium_view::{
+    BrokerCard, ClusterHostView, ClusterView, HealthSummary, PartitionDetailRequest, PartitionDetailView,
+    PartitionHealthCounts, PipelineGraph, ViewChangeLevel, ViewRequest,
+};
+use std::sync::Arc;
+
+impl Observer {
+    /// What has changed since the last view.
+    pub fn change_since_last_view(&self) -> ViewChangeLevel {
+        self.changes.since_last_view(self.timeline.events().revision)
+    }
+
+    /// The cluster at the time that was set last, as far as it is requested.
+    pub fn view(&mut self, request: &ViewRequest) -> ClusterView {
+        self.changes.mark_shown(self.timeline.events().revision);
+        self.planner.set_request(request.clone());
+
+        // These two lists keep their order between views. Everything below them only reads.
+        let rows = self.partitions.rows(request, self.brokers.liveness());
+        let image = self.metadata.image();
+        let setup = self.host.setup();
+        let topics =
+            request.topics.as_ref().map(|request| self.partitions.topics_mut().view(request, image, &setup.cluster));
+
+        let clients = ClientReader::new(self);
+        let diagnoser = Diagnoser::new(self);
+        let time = self.timeline.time();
+        let brokers = self.broker_cards(request.spark_samples);
+        let groups = request.groups.as_ref().map(|request| clients.groups_view(request));
+        let lagging = diagnoser.lagging_group_for(groups.as_ref());
+
+        let knows_bytes = !self.host.is_attached();
+        let totals = PartitionHealthCounts {
+            bytes_in_per_s: knows_bytes.then(|| brokers.iter().filter_map(|card| card.bytes_in_per_s).sum()),
+            bytes_out_per_s: knows_bytes.then(|| brokers.iter().filter_map(|card| card.bytes_out_per_s).sum()),
+            ..self.partitions.health_counts()
+        };
+
+        ClusterView {
+            at_ms: time.at_ms,
+            wall_ms: time.wall_ms,
+            wall_clock: Arc::clone(self.timeline.wall_clock()),
+            utc_offset_s: setup.utc_offset_s,
+            clock: time.clock,
+            host: self.host.view(),
+            totals,
+            internal: self.partitions.internal_counts(),
+            group_summaries: request.group_summaries.map(|count| diagnoser.group_summaries(count, lagging.as_ref())),
+            rows,
+            timeline: self.timeline.view(request.end_ms.unwrap_or(time.at_ms), request),
+            health: HealthSummary { lagging, ..HealthReader::new(self).health_summary() },
+            explanation: request.explain.as_ref().and_then(|about| Explainer::new(self).explain(about)),
+            verdict: self.rules.verdict(),
+            ledger: self.ledger.view(self.rules.unknown_since_ms()),
+            faults: self.faults.active().to_vec(),
+            // The player of lessons and the recorder fill these in.
+            lesson: None,
+            recorded: None,
+            groups,
+            topics,
+            placement: request.placement.as_ref().map(|request| topics::preview_placement(request, image)),
+            wire: None,
+            pipelines: request.pipelines.map(|samples| Box::new(clients.pipeline_graph(samples))),
+            quorum: request.quorum.then(|| Box::new(QuorumReader::new(self).quorum_view())),
+            partition: request.partition.as_ref().and_then(|name| clients.partition_with_committed_offsets(name)),
+            partition_detail: request.partition_detail.as_ref().and_then(|request| self.partition_detail_view(request)),
+            scene: request.scene.as_ref().and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name)),
+            link_faults: request
+                .faults
+                .as_ref()
+                .map(|request| Box::new(FaultImpactReader::new(self).faults_view(request))),
+            brokers,
+            controllers: self.controller_cards(),
+        }
+    }
+
+    pub fn cluster_info(&self) -> ClusterHostView {
+        self.host.view()
+    }
+
+    /// Every broker, by id, with this many samples of its rates.
+    pub fn broker_cards(&self, samples: usize) -> Vec<BrokerCard> {
+        BrokerCardReader::new(self).broker_cards(samples)
+    }
+
+    /// Every dedicated controller, by id.
+    pub fn controller_cards(&self) -> Vec<BrokerCard> {
+        BrokerCardReader::new(self).controller_cards()
+    }
+
+    /// The details of a partition; `None` if it does not exist.
+    pub fn partition_detail_view(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
+        PartitionDetailReader::new(self).partition_detail_view(request)
+    }
+
+    /// The applications and their topics, with this many samples in each history.
+    pub fn pipeline_graph(&self, samples: usize) -> PipelineGraph {
+        ClientReader::new(self).pipeline_graph(samples)
+    }
+
+    /// The present findings. They need no partition rows and no timeline.
+    pub fn findings(&self) -> Vec<Finding> {
+        HealthReader::new(self).findings()
+    }
+
+    /// The causes of all present problems.
+    pub fn diagnosis_report(&self) -> ClusterDiagnosisReport {
+        Diagnoser::new(self).report(self.findings())
+    }
+
+    /// The present state. For all partitions or groups it needs a pass over them: with a copy ([`Observer::clone_for_recording`]) no other reader waits.
+    pub fn cluster_report(&self, scope: &ClusterReportScope) -> ClusterReport {
+        ReportReader::new(self).cluster_report(scope)
+    }
+
+    /// What the snapshot of a broker has to contain for such a report.
+    pub fn snapshot_scope_for_report(&self, scope: &ClusterReportScope) -> BrokerSnapshotScope {
+        ReportReader::new(self).snapshot_scope_for_report(scope)
+    }
+
+    /// The events after the one with this number.
+    pub fn events_after(&self, after: u64) -> EventPage {
+        self.timeline.events_after(after)
+    }
+
+    /// The events that are kept, oldest first, as objects with `timestamp` in milliseconds since 1970 UTC, `kind`, `topic`, `partition`, `broker`,
+    /// `consumer_group` and `text`.
+    pub fn event_log_json(&self) -> Vec<serde_json::Value> {
+        self.timeline.event_log_json()
+    }
+}
