@@ -55,13 +55,26 @@ pub(crate) struct ReadyControllerReply {
     pub reply: Option<ControllerDecisionResponse>,
 }
 
+/// The place of a response in the queue. The derived order decides by the offset, then by arrival.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ReplyPosition {
+    /// The metadata log has to be committed and applied up to this offset, exclusive.
+    required_end: i64,
+    sequence: u64,
+}
+
+#[derive(Debug, Clone)]
+struct WaitingReply {
+    origin: ControllerRequestOrigin,
+    reply: ControllerDecisionResponse,
+}
+
 /// Runs the controller while this broker leads the quorum: appends its records to the metadata log, and holds each
 /// response until its records are committed.
 #[derive(Debug, Clone)]
 pub(crate) struct ActiveControllerDriver {
     controller: Controller,
-    /// By the offset that has to be committed first, in order of arrival.
-    waiting: BTreeMap<(i64, u64), (ControllerRequestOrigin, ControllerDecisionResponse)>,
+    waiting: BTreeMap<ReplyPosition, WaitingReply>,
     next_sequence: u64,
 }
 
@@ -87,11 +100,8 @@ impl ActiveControllerDriver {
         config: &BrokerConfig,
         orphans: &[OrphanLog],
     ) {
-        let decision = self.controller.restore_topics(
-            &mut build_decision_context(cx, quorum, &config.cluster),
-            config.broker,
-            orphans,
-        );
+        let mut context = build_decision_context(cx, quorum, &config.cluster);
+        let decision = self.controller.restore_topics(&mut context, config.broker, orphans);
         self.apply_decision(cx, quorum, decision, None);
     }
 
@@ -118,8 +128,8 @@ impl ActiveControllerDriver {
         requester: AdminRequestOrigin,
         request: &dyn ControllerAdminRequestHandler,
     ) {
-        let decision =
-            self.controller.handle_admin_request(&mut build_decision_context(cx, quorum, config), requester, request);
+        let mut context = build_decision_context(cx, quorum, config);
+        let decision = self.controller.handle_admin_request(&mut context, requester, request);
         self.apply_decision(cx, quorum, decision, Some(origin));
     }
 
@@ -131,6 +141,7 @@ impl ActiveControllerDriver {
         }
     }
 
+    /// Reports a decision's events, appends its records, and queues its response for `origin`, if there is one.
     fn apply_decision(
         &mut self,
         cx: &mut Ctx,
@@ -144,15 +155,18 @@ impl ActiveControllerDriver {
         if !decision.records.is_empty() {
             self.append_records(cx, quorum, decision.records);
         }
+
+        // Even a decision without records may rest on earlier ones that are not committed, so its response waits for the
+        // end of the log.
         let (Some(origin), Some(reply)) = (origin, decision.reply) else { return };
-        let at_once = decision.responds_at_once || cx.has_mutant(Mutant::ControllerAnswersBeforeCommit);
-        let after = if at_once { 0 } else { quorum.log_end() };
-        self.next_sequence += 1;
-        self.waiting.insert((after, self.next_sequence), (origin, reply));
+        let responds_at_once = decision.responds_at_once || cx.has_mutant(Mutant::ControllerAnswersBeforeCommit);
+        let required_end = if responds_at_once { 0 } else { quorum.log_end() };
+        self.queue_reply(required_end, origin, reply);
     }
 
+    /// Appends records to the metadata log, and applies them to the controller's image before they are committed.
     fn append_records(&mut self, cx: &mut Ctx, quorum: &mut Quorum, records: Vec<MetadataRecord>) {
-        // A former leader decides nothing; `abandon` follows in the same step.
+        // The append fails only for a former leader, which decides nothing: `resign` follows in the same step.
         if let Ok(offsets) = quorum.append(cx, &records) {
             self.controller.apply_records(offsets.start, quorum.epoch(), &records);
             quorum.cache_records(offsets.start, records);
@@ -160,19 +174,24 @@ impl ActiveControllerDriver {
     }
 
     /// Holds the response to a client until the metadata log is committed and applied up to an offset.
-    pub(crate) fn defer_response(&mut self, after: i64, origin: ControllerRequestOrigin, response: Response) {
+    pub(crate) fn defer_response(&mut self, required_end: i64, origin: ControllerRequestOrigin, response: Response) {
+        self.queue_reply(required_end, origin, ControllerDecisionResponse::Client(response));
+    }
+
+    fn queue_reply(&mut self, required_end: i64, origin: ControllerRequestOrigin, reply: ControllerDecisionResponse) {
         self.next_sequence += 1;
-        self.waiting.insert((after, self.next_sequence), (origin, ControllerDecisionResponse::Client(response)));
+        let position = ReplyPosition { required_end, sequence: self.next_sequence };
+        self.waiting.insert(position, WaitingReply { origin, reply });
     }
 
     /// The responses whose records are committed and applied.
     pub(crate) fn take_ready_replies(&mut self, applied_end: i64) -> Vec<ReadyControllerReply> {
         let mut responses = Vec::new();
         while let Some(entry) = self.waiting.first_entry() {
-            if entry.key().0 > applied_end {
+            if entry.key().required_end > applied_end {
                 break;
             }
-            let (origin, reply) = entry.remove();
+            let WaitingReply { origin, reply } = entry.remove();
             responses.push(ReadyControllerReply { origin, reply: Some(reply) });
         }
         responses
@@ -180,7 +199,7 @@ impl ActiveControllerDriver {
 
     /// This broker no longer leads the quorum: all senders have to retry with the next controller.
     pub(crate) fn resign(self) -> Vec<ReadyControllerReply> {
-        self.waiting.into_values().map(|(origin, _)| ReadyControllerReply { origin, reply: None }).collect()
+        self.waiting.into_values().map(|waiting| ReadyControllerReply { origin: waiting.origin, reply: None }).collect()
     }
 
     /// The unfenced brokers, each with the expiry of its session.

@@ -66,12 +66,12 @@ impl ControllerAdminRequestHandler for m::DeleteTopicsRequest {
 
 impl ToErrorResponse for m::DeleteTopicsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        let result = m::delete_topics_response::DeletableTopicResult::default().with_error_code(error.code());
-        let by_name = self.topic_names.iter().map(|name| result.clone().with_name(Some(name.clone())));
-        let of_state = |topic: &m::delete_topics_request::DeleteTopicState| {
-            result.clone().with_name(topic.name.clone()).with_topic_id(topic.topic_id)
-        };
-        let responses = by_name.chain(self.topics.iter().map(of_state)).collect();
+        let failed = m::delete_topics_response::DeletableTopicResult::default().with_error_code(error.code());
+        let by_name = self.topic_names.iter().map(|name| failed.clone().with_name(Some(name.clone())));
+        let by_name_or_id =
+            self.topics.iter().map(|topic| failed.clone().with_name(topic.name.clone()).with_topic_id(topic.topic_id));
+
+        let responses = by_name.chain(by_name_or_id).collect();
         Response::DeleteTopics(m::DeleteTopicsResponse::default().with_responses(responses))
     }
 }
@@ -144,17 +144,18 @@ impl ControllerAdminRequestHandler for m::ElectLeadersRequest {
 impl ToErrorResponse for m::ElectLeadersRequest {
     /// Version 0 has no top-level error, only one per partition (`ElectLeadersRequest.getErrorResponse`).
     fn error_response(&self, version: i16, error: ErrorCode) -> Response {
+        let partition = |number: &i32| {
+            m::elect_leaders_response::PartitionResult::default()
+                .with_partition_id(*number)
+                .with_error_code(error.code())
+                .with_error_message(error_message(error))
+        };
         let topic = |topic: &m::elect_leaders_request::TopicPartitions| {
-            let partition = |number: &i32| {
-                m::elect_leaders_response::PartitionResult::default()
-                    .with_partition_id(*number)
-                    .with_error_code(error.code())
-                    .with_error_message(error_message(error))
-            };
             m::elect_leaders_response::ReplicaElectionResult::default()
                 .with_topic(topic.topic.clone())
                 .with_partition_result(topic.partitions.iter().map(partition).collect())
         };
+
         let response = m::ElectLeadersResponse::default()
             .with_error_code(if version >= 1 { error.code() } else { 0 })
             .with_replica_election_results(self.topic_partitions.iter().flatten().map(topic).collect());

@@ -14,7 +14,7 @@ pub(crate) struct ControllerAdminDecisionContext<'a, 'i> {
     /// Randomness: topic ids, placement.
     pub(super) rng: &'a mut Prng,
     /// How many partitions may be created and deleted for the client.
-    pub(super) permits: PartitionMutationBudget<'a>,
+    pub(super) mutation_budget: PartitionMutationBudget<'a>,
     /// The version of request and response.
     pub(super) version: i16,
     pub(super) principal: &'a str,

@@ -35,20 +35,25 @@ pub struct ConfigEntry {
 }
 
 impl ConfigEntry {
-    fn new(def: &'static ConfigDef, is_read_only: bool, values: &[ConfigLayerValue]) -> ConfigEntry {
-        let is_own = |one: &&ConfigLayerValue| one.source == ConfigSource::Topic;
-        let rest = values.iter().skip_while(|one| is_own(one) || is_omitted_synonym(def, one));
-        let synonyms = values.iter().take_while(is_own).chain(rest);
-        let effective = values.first();
+    /// The entry for a configuration with these values, the effective one first.
+    fn new(def: &'static ConfigDef, is_read_only: bool, layers: &[ConfigLayerValue]) -> ConfigEntry {
+        // The synonyms are the topic's own value, and then the others from the first one that Kafka lists.
+        let is_own = |layer: &&ConfigLayerValue| layer.source == ConfigSource::Topic;
+        let inherited = layers.iter().skip_while(|layer| is_own(layer) || is_omitted_synonym(def, layer));
+        let synonyms = layers.iter().take_while(is_own).chain(inherited);
+
+        let effective = layers.first();
         let is_sensitive = def.kind == ConfigType::Password;
         let redact = |value: Option<String>| value.filter(|_| !is_sensitive);
         ConfigEntry {
             name: def.name.to_owned(),
             value: redact(effective.and_then(ConfigLayerValue::scaled_value)),
-            source: effective.map_or(ConfigSource::Default, |values| values.source),
+            source: effective.map_or(ConfigSource::Default, |layer| layer.source),
             is_read_only,
             is_sensitive,
-            synonyms: synonyms.map(|one| (one.name.to_owned(), redact(one.value.clone()), one.source)).collect(),
+            synonyms: synonyms
+                .map(|layer| (layer.name.to_owned(), redact(layer.value.clone()), layer.source))
+                .collect(),
             def: Some(def),
         }
     }
@@ -65,9 +70,9 @@ impl ConfigEntry {
 /// Whether Kafka omits a default from the synonyms: it lists only that of the first synonym (for `retention.ms`, not that of `log.retention.hours`;
 /// `ConfigHelper.configSynonyms`).
 fn is_omitted_synonym(def: &ConfigDef, value: &ConfigLayerValue) -> bool {
-    let first = def.synonyms.first().map(|synonym| synonym.name);
-    let may_be = matches!(def.scope, ConfigScope::Topic | ConfigScope::ClientMetrics);
-    may_be && value.source == ConfigSource::Default && first != Some(value.name)
+    let first_synonym = def.synonyms.first().map(|synonym| synonym.name);
+    let scope_omits_defaults = matches!(def.scope, ConfigScope::Topic | ConfigScope::ClientMetrics);
+    scope_omits_defaults && value.source == ConfigSource::Default && first_synonym != Some(value.name)
 }
 
 /// A topic's configurations on a broker; `own` are those set for the topic.
@@ -107,19 +112,21 @@ pub(crate) fn client_metrics_entries(image: &MetadataImage, name: &str) -> Vec<C
 
 /// A broker's configurations, including its id, address and rack.
 pub(crate) fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: BrokerId) -> Vec<ConfigEntry> {
-    let assigned = broker_identity_configs(image, cluster, broker);
+    let identity = broker_identity_configs(image, cluster, broker);
     let mut entries: Vec<ConfigEntry> = Vec::with_capacity(BROKER_CONFIGS.len() + IGNORED_CONFIGS.len());
     for def in BROKER_CONFIGS.iter().chain(IGNORED_CONFIGS) {
-        let mut found = resolve_layers(&image.configs, cluster, Some(broker), None, def);
-        if let Some(value) = assigned.get(def.name) {
+        let mut layers = resolve_layers(&image.configs, cluster, Some(broker), None, def);
+        if let Some(value) = identity.get(def.name) {
             let value = Some(value.clone());
-            found.insert(0, ConfigLayerValue { name: def.name, value, source: ConfigSource::Static, factor: 1 });
+            layers.insert(0, ConfigLayerValue { name: def.name, value, source: ConfigSource::Static, factor: 1 });
         }
-        entries.push(ConfigEntry::new(def, def.update == ConfigUpdateMode::ReadOnly, &found));
+        entries.push(ConfigEntry::new(def, def.update == ConfigUpdateMode::ReadOnly, &layers));
     }
-    for (resource, source) in
-        [(ConfigResource::Broker(broker), ConfigSource::Broker), (ConfigResource::Cluster, ConfigSource::Cluster)]
-    {
+
+    // Dynamic values can have names that no table has. The broker's own value hides that of the cluster.
+    let dynamic_sources =
+        [(ConfigResource::Broker(broker), ConfigSource::Broker), (ConfigResource::Cluster, ConfigSource::Cluster)];
+    for (resource, source) in dynamic_sources {
         for (name, value) in image.configs.get(&resource).into_iter().flatten() {
             let is_listed = entries.iter().any(|entry| entry.name == *name);
             if !is_listed {
@@ -140,18 +147,20 @@ pub(crate) fn cluster_entries(image: &MetadataImage) -> Vec<ConfigEntry> {
     .collect()
 }
 
+/// The values that differ from broker to broker: its id, listeners, roles, rack and log directories.
 fn broker_identity_configs(
     image: &MetadataImage,
     config: &ClusterConfig,
     broker: BrokerId,
 ) -> BTreeMap<&'static str, String> {
-    let log_dirs = LogDirNumber::first_n(config.log_dirs).map(|dir| log_dir_path(broker, dir));
     let mut assigned = BTreeMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
+
     if let Some(registration) = image.brokers.get(&broker) {
         // As Kafka writes it: an IPv6 address in brackets.
         let is_ipv6 = registration.host.contains(':');
         let host = if is_ipv6 { format!("[{}]", registration.host) } else { registration.host.clone() };
         let listener = format!("PLAINTEXT://{host}:{}", registration.port);
+
         let roles = if registration.is_controller { "broker,controller" } else { "broker" };
         assigned.insert("advertised.listeners", listener.clone());
         assigned.insert("listeners", listener);
@@ -160,6 +169,8 @@ fn broker_identity_configs(
             assigned.insert("broker.rack", rack.clone());
         }
     }
+
+    let log_dirs = LogDirNumber::first_n(config.log_dirs).map(|dir| log_dir_path(broker, dir));
     assigned.insert("log.dirs", log_dirs.collect::<Vec<_>>().join(","));
     assigned
 }

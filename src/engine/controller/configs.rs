@@ -4,7 +4,8 @@
 //! Invariant: the same image and static configuration give the same value on the controller and on every broker, so the
 //! leader and the controller agree on `min.insync.replicas` (KIP-966).
 //!
-//! Not here: which changes are allowed (`alter_configs`), and responses (`config_entries`).
+//! Not here: the definitions (`src/base/config_table.rs`), the static values (`src/base/static_config.rs`), which changes
+//! are allowed (`alter_configs`), and responses (`config_entries`).
 
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
@@ -35,14 +36,38 @@ pub struct GroupHeartbeatTimeouts {
 }
 
 impl GroupHeartbeatTimeouts {
-    /// A group's heartbeat interval and session timeout, from its own values and those of the brokers. A timeout that
-    /// the group does not set follows its interval.
-    pub(crate) fn resolve(own_ms: [Option<u64>; 2], [heartbeat_ms, session_ms]: [u64; 2]) -> GroupHeartbeatTimeouts {
-        let following =
-            own_ms[0].map(|interval_ms| timeout_for_interval(interval_ms, session_ms, KAFKA_GROUP_SESSION_MS));
+    /// These defaults with the values that a group sets. A session timeout that the group does not set follows its
+    /// heartbeat interval.
+    pub(crate) fn with_overrides(self, heartbeat_ms: Option<u64>, session_ms: Option<u64>) -> GroupHeartbeatTimeouts {
+        let derived_session_ms = heartbeat_ms
+            .map(|interval_ms| timeout_for_interval(interval_ms, self.session_timeout_ms, KAFKA_GROUP_SESSION_MS));
         GroupHeartbeatTimeouts {
-            heartbeat_interval_ms: own_ms[0].unwrap_or(heartbeat_ms),
-            session_timeout_ms: own_ms[1].or(following).unwrap_or(session_ms),
+            heartbeat_interval_ms: heartbeat_ms.unwrap_or(self.heartbeat_interval_ms),
+            session_timeout_ms: session_ms.or(derived_session_ms).unwrap_or(self.session_timeout_ms),
+        }
+    }
+
+    /// The brokers' values for consumer groups.
+    fn consumer_defaults(cluster: &ClusterConfig) -> GroupHeartbeatTimeouts {
+        GroupHeartbeatTimeouts {
+            heartbeat_interval_ms: cluster.group_consumer_heartbeat_interval_ms,
+            session_timeout_ms: cluster.group_consumer_session_timeout_ms,
+        }
+    }
+
+    /// The brokers' values for share groups.
+    pub(crate) fn share_defaults(cluster: &ClusterConfig) -> GroupHeartbeatTimeouts {
+        GroupHeartbeatTimeouts {
+            heartbeat_interval_ms: cluster.share.heartbeat_interval_ms,
+            session_timeout_ms: cluster.share.session_timeout_ms,
+        }
+    }
+
+    /// The brokers' values for Streams groups.
+    fn streams_defaults(cluster: &ClusterConfig) -> GroupHeartbeatTimeouts {
+        GroupHeartbeatTimeouts {
+            heartbeat_interval_ms: cluster.streams.heartbeat_interval_ms,
+            session_timeout_ms: cluster.streams.session_timeout_ms,
         }
     }
 }
@@ -84,6 +109,7 @@ impl ConfigLayerValue {
     /// The value in the unit of the requested configuration.
     pub(crate) fn scaled_value(&self) -> Option<String> {
         let value = self.value.clone()?;
+        // A negative value stands for "no limit", in every unit.
         match (self.factor, value.trim().parse::<i64>()) {
             (2.., Ok(number)) if number >= 0 => Some(number.saturating_mul(self.factor).to_string()),
             _ => Some(value),
@@ -100,38 +126,48 @@ pub(super) fn resolve_layers(
     own: Option<&str>,
     def: &'static ConfigDef,
 ) -> Vec<ConfigLayerValue> {
-    let mut found = Vec::new();
+    let mut layers = Vec::new();
     if let Some(value) = own {
         let value = Some(value.to_owned());
         let source = if def.scope == ConfigScope::Group { ConfigSource::Group } else { ConfigSource::Topic };
-        found.push(ConfigLayerValue { name: def.name, value, source, factor: 1 });
+        layers.push(ConfigLayerValue { name: def.name, value, source, factor: 1 });
     }
+
     let itself = [BrokerConfigFallback { name: def.name, factor: 1 }];
     let synonyms = if def.scope == ConfigScope::Broker { &itself[..] } else { def.synonyms };
-    let dynamic_of = |resource: &ConfigResource, name: &str| dynamic.get(resource)?.get(name).cloned();
-    let mut layer = |source, value_of: &dyn Fn(&str) -> Option<String>| {
+    let mut add_layer = |source, value_of: &dyn Fn(&str) -> Option<String>| {
         for synonym in synonyms {
             if let Some(value) = value_of(synonym.name) {
-                found.push(ConfigLayerValue { name: synonym.name, value: Some(value), source, factor: synonym.factor });
+                layers.push(ConfigLayerValue {
+                    name: synonym.name,
+                    value: Some(value),
+                    source,
+                    factor: synonym.factor,
+                });
             }
         }
     };
+
+    let dynamic_value = |resource: &ConfigResource, name: &str| dynamic.get(resource)?.get(name).cloned();
     if let Some(broker) = broker {
         let resource = ConfigResource::Broker(broker);
-        layer(ConfigSource::Broker, &|name| dynamic_of(&resource, name));
+        add_layer(ConfigSource::Broker, &|name| dynamic_value(&resource, name));
     }
-    layer(ConfigSource::Cluster, &|name| dynamic_of(&ConfigResource::Cluster, name));
-    layer(ConfigSource::Static, &|name| static_config::static_value(cluster, name));
-    layer(ConfigSource::Default, &|name| {
+    add_layer(ConfigSource::Cluster, &|name| dynamic_value(&ConfigResource::Cluster, name));
+    add_layer(ConfigSource::Static, &|name| static_config::static_value(cluster, name));
+    add_layer(ConfigSource::Default, &|name| {
         config_table::find_config_def(ConfigScope::Broker, name)?.default.map(str::to_owned)
     });
+
+    // Without a broker configuration to fall back on, its own default applies.
     if def.scope != ConfigScope::Broker && def.synonyms.is_empty() {
         let value = def.default.map(str::to_owned);
-        found.push(ConfigLayerValue { name: def.name, value, source: ConfigSource::Default, factor: 1 });
+        layers.push(ConfigLayerValue { name: def.name, value, source: ConfigSource::Default, factor: 1 });
     }
-    found
+    layers
 }
 
+/// All values of the topic configuration `name`, the effective one first. `own` has what is set for the topic.
 fn topic_layers(
     dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
@@ -144,6 +180,7 @@ fn topic_layers(
     resolve_layers(dynamic, cluster, broker, own.and_then(|own| own.get(name)).map(String::as_str), def)
 }
 
+/// The effective value of the topic configuration `name`, in its own unit; empty for null.
 fn topic_config_value(
     dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
@@ -151,9 +188,9 @@ fn topic_config_value(
     own: Option<&BTreeMap<String, String>>,
     name: &str,
 ) -> String {
-    let found = topic_layers(dynamic, cluster, broker, own, name);
+    let layers = topic_layers(dynamic, cluster, broker, own, name);
     // Spaces around a value do not count (`ConfigDef.parseType`).
-    found.first().and_then(ConfigLayerValue::scaled_value).map(|value| value.trim().to_owned()).unwrap_or_default()
+    layers.first().and_then(ConfigLayerValue::scaled_value).map(|value| value.trim().to_owned()).unwrap_or_default()
 }
 
 /// Whether `min.compaction.lag.ms` is at most `max.compaction.lag.ms` (`LogConfig.validateTopicLogConfigValues`).
@@ -165,12 +202,13 @@ pub(super) fn validate_compaction_lags(
     cluster: &ClusterConfig,
     own: &BTreeMap<String, String>,
 ) -> Result<(), String> {
-    let value = |name: &str| topic_config_value(dynamic, cluster, None, Some(own), name);
-    let [min, max] = ["min.compaction.lag.ms", "max.compaction.lag.ms"].map(|name| (name, value(name)));
-    let number = |text: &str| text.parse::<i64>().ok();
-    match (number(&min.1), number(&max.1)) {
-        (Some(low), Some(high)) if low > high => {
-            Err(format!("conflict topic config setting {} ({low}) > {} ({high})", min.0, max.0))
+    const MIN_LAG: &str = "min.compaction.lag.ms";
+    const MAX_LAG: &str = "max.compaction.lag.ms";
+
+    let lag_ms = |name: &str| topic_config_value(dynamic, cluster, None, Some(own), name).parse::<i64>().ok();
+    match (lag_ms(MIN_LAG), lag_ms(MAX_LAG)) {
+        (Some(min_ms), Some(max_ms)) if min_ms > max_ms => {
+            Err(format!("conflict topic config setting {MIN_LAG} ({min_ms}) > {MAX_LAG} ({max_ms})"))
         }
         _ => Ok(()),
     }
@@ -181,6 +219,7 @@ pub fn min_insync_replicas(image: &MetadataImage, cluster: &ClusterConfig, topic
     resolve_min_insync_replicas(&image.configs, cluster, topic)
 }
 
+/// A topic's `min.insync.replicas` under these dynamic configurations, which need not be those of an image yet.
 pub(super) fn resolve_min_insync_replicas(dynamic: &DynamicConfigs, cluster: &ClusterConfig, topic: &str) -> i32 {
     let own = dynamic.get(&ConfigResource::Topic(topic.to_owned()));
     let value = topic_config_value(dynamic, cluster, None, own, "min.insync.replicas");
@@ -217,8 +256,7 @@ pub(crate) fn consumer_group_timeouts(
 ) -> GroupHeartbeatTimeouts {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse().ok());
-    let of_brokers = [cluster.group_consumer_heartbeat_interval_ms, cluster.group_consumer_session_timeout_ms];
-    GroupHeartbeatTimeouts::resolve([GROUP_HEARTBEAT, GROUP_SESSION].map(value), of_brokers)
+    GroupHeartbeatTimeouts::consumer_defaults(cluster).with_overrides(value(GROUP_HEARTBEAT), value(GROUP_SESSION))
 }
 
 /// The settings of a Streams group.
@@ -240,8 +278,9 @@ pub(crate) fn streams_group_settings(
 ) -> ResolvedStreamsConfig {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse::<u64>().ok());
-    let of_brokers = [cluster.streams.heartbeat_interval_ms, cluster.streams.session_timeout_ms];
-    let timeouts = GroupHeartbeatTimeouts::resolve([STREAMS_HEARTBEAT, STREAMS_SESSION].map(value), of_brokers);
+
+    let defaults = GroupHeartbeatTimeouts::streams_defaults(cluster);
+    let timeouts = defaults.with_overrides(value(STREAMS_HEARTBEAT), value(STREAMS_SESSION));
     let standbys = value(STREAMS_STANDBYS).and_then(|count| usize::try_from(count).ok());
     ResolvedStreamsConfig {
         timeouts,
@@ -261,17 +300,23 @@ pub(super) fn validate_group_configs(cluster: &ClusterConfig, values: &BTreeMap<
             return Err(format!("Unknown group config name: {name}"));
         };
         def.validate(value)?;
+
         // A share group has the same limits as the brokers.
-        for synonym in def.synonyms.iter().filter(|_| name.starts_with("share.")) {
-            config_table::find_config_def(ConfigScope::Broker, synonym.name)
-                .map_or(Ok(()), |of_brokers| of_brokers.validate(value))?;
+        if name.starts_with("share.") {
+            for synonym in def.synonyms {
+                if let Some(broker_def) = config_table::find_config_def(ConfigScope::Broker, synonym.name) {
+                    broker_def.validate(value)?;
+                }
+            }
         }
     }
-    validate_timeouts("consumer", consumer_timeout_defaults(cluster), values)?;
-    let share = &cluster.share;
+
     let streams = &cluster.streams;
-    validate_timeouts("share", (share.heartbeat_interval_ms, share.session_timeout_ms, share.bounds), values)?;
-    validate_timeouts("streams", (streams.heartbeat_interval_ms, streams.session_timeout_ms, streams.bounds), values)?;
+    let consumer_bounds = consumer_timeout_bounds(cluster);
+    validate_timeouts("consumer", GroupHeartbeatTimeouts::consumer_defaults(cluster), consumer_bounds, values)?;
+    validate_timeouts("share", GroupHeartbeatTimeouts::share_defaults(cluster), cluster.share.bounds, values)?;
+    validate_timeouts("streams", GroupHeartbeatTimeouts::streams_defaults(cluster), streams.bounds, values)?;
+
     let standbys = values.get(STREAMS_STANDBYS).and_then(|value| value.trim().parse::<usize>().ok());
     if standbys.is_some_and(|standbys| standbys > streams.max_standby_replicas) {
         return Err(format!("{STREAMS_STANDBYS} must be less than or equal to group.streams.max.standby.replicas"));
@@ -279,25 +324,27 @@ pub(super) fn validate_group_configs(cluster: &ClusterConfig, values: &BTreeMap<
     Ok(())
 }
 
-fn consumer_timeout_defaults(cluster: &ClusterConfig) -> (u64, u64, GroupTimeoutBounds) {
-    let bounds = GroupTimeoutBounds {
+fn consumer_timeout_bounds(cluster: &ClusterConfig) -> GroupTimeoutBounds {
+    GroupTimeoutBounds {
         max_heartbeat_interval_ms: cluster.group_consumer_max_heartbeat_interval_ms,
         max_session_timeout_ms: cluster.group_consumer_max_session_timeout_ms,
         min_heartbeat_interval_ms: cluster.group_consumer_min_heartbeat_interval_ms,
         min_session_timeout_ms: cluster.group_consumer_min_session_timeout_ms,
-    };
-    (cluster.group_consumer_heartbeat_interval_ms, cluster.group_consumer_session_timeout_ms, bounds)
+    }
 }
 
-/// Whether a group's session timeout and heartbeat interval are within the brokers' bounds, and the timeout is longer. Unset values come from the brokers.
+/// Whether a group's session timeout and heartbeat interval are within the brokers' bounds, and the timeout is longer.
+/// `kind` is the prefix of their names, such as `consumer`. Unset values come from `defaults`.
 fn validate_timeouts(
     kind: &str,
-    (heartbeat_ms, session_ms, bounds): (u64, u64, GroupTimeoutBounds),
+    defaults: GroupHeartbeatTimeouts,
+    bounds: GroupTimeoutBounds,
     values: &BTreeMap<String, String>,
 ) -> Result<(), String> {
     let own = |what: &str| values.get(&format!("{kind}.{what}")).and_then(|value| value.trim().parse::<u64>().ok());
     let heartbeat = "heartbeat.interval.ms";
     let session = "session.timeout.ms";
+
     for (what, min, max) in [
         (heartbeat, bounds.min_heartbeat_interval_ms, bounds.max_heartbeat_interval_ms),
         (session, bounds.min_session_timeout_ms, bounds.max_session_timeout_ms),
@@ -310,13 +357,15 @@ fn validate_timeouts(
             return Err(format!("{kind}.{what} must be less than or equal to group.{kind}.max.{what}"));
         }
     }
-    let resolved = GroupHeartbeatTimeouts::resolve([heartbeat, session].map(own), [heartbeat_ms, session_ms]);
+
+    let resolved = defaults.with_overrides(own(heartbeat), own(session));
     if resolved.session_timeout_ms <= resolved.heartbeat_interval_ms {
         return Err(format!("{kind}.{session} must be greater than {kind}.{heartbeat}"));
     }
     Ok(())
 }
 
+/// A topic's effective configuration. With a `broker`, the dynamic values of that broker count too.
 fn resolve_topic_config(
     image: &MetadataImage,
     cluster: &ClusterConfig,
@@ -327,12 +376,15 @@ fn resolve_topic_config(
     let value = |name: &str| topic_config_value(&image.configs, cluster, broker, own, name);
     let unsigned = |name: &str| value(name).parse::<u64>().ok();
     let is_set = |name: &str| {
-        let found = topic_layers(&image.configs, cluster, broker, own, name);
-        found.first().is_some_and(|found| found.source != ConfigSource::Default)
+        let layers = topic_layers(&image.configs, cluster, broker, own, name);
+        layers.first().is_some_and(|effective| effective.source != ConfigSource::Default)
     };
+
     let defaults = TopicConfig::default();
     let policies = value("cleanup.policy");
     let has_policy = |policy: &str| config_table::split_list(&policies).any(|element| element == policy);
+    let validation = effective_broker_config_value(image, cluster, broker, "compressed.records.validation.enable");
+
     TopicConfig {
         min_insync_replicas: min_insync_replicas(image, cluster, topic),
         unclean_leader_election_enable: is_true(&value("unclean.leader.election.enable")),
@@ -358,13 +410,7 @@ fn resolve_topic_config(
         min_cleanable_dirty_millionths: parse_millionths(&value("min.cleanable.dirty.ratio"))
             .unwrap_or(defaults.min_cleanable_dirty_millionths),
         compression_type: value("compression.type"),
-        validates_compressed_records: effective_broker_config_value(
-            image,
-            cluster,
-            broker,
-            "compressed.records.validation.enable",
-        )
-        .is_none_or(|value| is_true(&value)),
+        validates_compressed_records: validation.is_none_or(|value| is_true(&value)),
         leader_throttle: leader_throttle(image, cluster, broker, &value("leader.replication.throttled.replicas")),
     }
 }
@@ -377,18 +423,25 @@ fn leader_throttle(
     replicas: &str,
 ) -> Option<LeaderThrottle> {
     let broker = broker.filter(|_| !replicas.is_empty())?;
-    let rate = effective_broker_config_value(image, cluster, Some(broker), "leader.replication.throttled.rate")?
-        .trim()
-        .parse()
-        .ok()?;
-    let own = |replica: &str| {
-        let (partition, on) = replica.split_once(':')?;
-        (on.trim().parse() == Ok(broker.0)).then(|| partition.trim().parse().ok())?
+    let rate = effective_broker_config_value(image, cluster, Some(broker), "leader.replication.throttled.rate")?;
+    let rate: u64 = rate.trim().parse().ok()?;
+    let is_unlimited = rate >= i64::MAX.unsigned_abs();
+    if is_unlimited {
+        return None;
+    }
+    if replicas == "*" {
+        return Some(LeaderThrottle { partitions: None, rate });
+    }
+
+    let partition_on_this_broker = |replica: &str| {
+        let (partition, replica_broker) = replica.split_once(':')?;
+        if replica_broker.trim().parse() != Ok(broker.0) {
+            return None;
+        }
+        partition.trim().parse().ok()
     };
-    let partitions =
-        (replicas != "*").then(|| config_table::split_list(replicas).filter_map(own).collect::<Vec<i32>>());
-    let has_partitions = partitions.as_ref().is_none_or(|partitions| !partitions.is_empty());
-    (has_partitions && rate < i64::MAX.unsigned_abs()).then_some(LeaderThrottle { partitions, rate })
+    let partitions: Vec<i32> = config_table::split_list(replicas).filter_map(partition_on_this_broker).collect();
+    (!partitions.is_empty()).then_some(LeaderThrottle { partitions: Some(partitions), rate })
 }
 
 /// A broker configuration's value on a broker: dynamic, static or default; `None` for null and for names the table does
@@ -402,6 +455,7 @@ pub(crate) fn broker_config_value(
     effective_broker_config_value(image, cluster, Some(broker), name)
 }
 
+/// The effective value of a broker configuration. Without a `broker`, only the values for all brokers count.
 fn effective_broker_config_value(
     image: &MetadataImage,
     cluster: &ClusterConfig,
@@ -416,9 +470,13 @@ fn effective_broker_config_value(
 fn parse_millionths(text: &str) -> Option<u64> {
     let (integer, fraction) = text.trim().split_once('.').unwrap_or((text.trim(), ""));
     let integer = if integer.is_empty() { 0 } else { integer.parse::<u64>().ok()? };
-    let digits = fraction.bytes().chain(std::iter::repeat(b'0')).take(6);
-    let part = digits.map(|digit| char::from(digit).to_digit(10)).try_fold(0, |sum, digit| Some(sum * 10 + digit?))?;
-    integer.checked_mul(1_000_000)?.checked_add(u64::from(part))
+
+    // The first six digits of the fraction, padded with zeros.
+    let mut millionths = 0;
+    for digit in fraction.bytes().chain(std::iter::repeat(b'0')).take(6) {
+        millionths = millionths * 10 + char::from(digit).to_digit(10)?;
+    }
+    integer.checked_mul(1_000_000)?.checked_add(u64::from(millionths))
 }
 
 /// Reads a boolean, whatever its case.

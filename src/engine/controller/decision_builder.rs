@@ -50,6 +50,12 @@ pub(super) struct LeaderAndIsrSweep {
     pub(super) resume_at: Option<PartitionId>,
 }
 
+/// A complete decision, with the sweeps that it leaves for later ones.
+pub(super) struct FinishedDecision {
+    pub(super) decision: ControllerDecision,
+    pub(super) deferred_sweeps: Vec<LeaderAndIsrSweep>,
+}
+
 /// Collects the records and events of one decision of the controller, and tracks the resulting partitions and active
 /// brokers.
 pub(super) struct ControllerDecisionBuilder<'a> {
@@ -57,13 +63,17 @@ pub(super) struct ControllerDecisionBuilder<'a> {
     pub image: &'a MetadataImage,
     /// The static configuration.
     pub config: &'a ClusterConfig,
+    /// The offset of this decision's first record.
     next_offset: i64,
+    /// The partitions that this decision has changed, in their new state.
     partitions: BTreeMap<PartitionId, PartitionState>,
+    /// Whether a broker is active, for those brokers for which this overrides the image.
     active: BTreeMap<BrokerId, bool>,
     /// The sweeps that earlier decisions have left.
     pending_sweeps: &'a VecDeque<LeaderAndIsrSweep>,
     records: Vec<MetadataRecord>,
     events: Vec<EventKind>,
+    /// The sweeps that this decision leaves for later ones.
     deferred_sweeps: Vec<LeaderAndIsrSweep>,
 }
 
@@ -75,16 +85,13 @@ impl<'a> ControllerDecisionBuilder<'a> {
         config: &'a ClusterConfig,
         next_offset: i64,
     ) -> ControllerDecisionBuilder<'a> {
+        let leaving = pending_sweeps.iter().flat_map(LeaderAndIsrSweep::leaving_brokers);
         ControllerDecisionBuilder {
             image,
             config,
             next_offset,
             partitions: BTreeMap::new(),
-            active: pending_sweeps
-                .iter()
-                .flat_map(LeaderAndIsrSweep::leaving_brokers)
-                .map(|broker| (*broker, false))
-                .collect(),
+            active: leaving.map(|broker| (*broker, false)).collect(),
             pending_sweeps,
             records: Vec::new(),
             events: Vec::new(),
@@ -97,9 +104,9 @@ impl<'a> ControllerDecisionBuilder<'a> {
         self.sweeps_removing_broker(broker).next().is_some()
     }
 
-    /// The same, for a broker that is fenced afterwards.
+    /// Whether a broker is leaving the ISRs, and is fenced when it has left the last one.
     pub(crate) fn is_being_fenced(&self, broker: BrokerId) -> bool {
-        self.sweeps_removing_broker(broker).any(LeaderAndIsrSweep::fences_brokers)
+        self.sweeps_removing_broker(broker).any(|sweep| sweep.fences_brokers)
     }
 
     fn sweeps_removing_broker(&self, broker: BrokerId) -> impl Iterator<Item = &LeaderAndIsrSweep> {
@@ -107,7 +114,7 @@ impl<'a> ControllerDecisionBuilder<'a> {
         all.filter(move |sweep| sweep.leaving_brokers().contains(&broker))
     }
 
-    /// Later steps decide the rest.
+    /// Leaves the rest of a sweep to later decisions.
     pub(crate) fn defer_sweep(&mut self, sweep: LeaderAndIsrSweep) {
         self.deferred_sweeps.push(sweep);
     }
@@ -164,11 +171,13 @@ impl<'a> ControllerDecisionBuilder<'a> {
         let mut change = PartitionChangeBuilder::new(before, rules, &may_lead);
         edit(&mut change);
         let changed = change.build()?;
+
         let before = before.clone();
         self.record_change(id, &before, changed);
         self.partitions.get(&id)
     }
 
+    /// Reports how a partition has changed: its leader, its ISR or ELR, and the end of a reassignment.
     fn emit_change_events(&mut self, id: PartitionId, before: &PartitionState, changed: &PartitionChangeResult) {
         let after = &changed.state;
         if let Some(reason) = changed.election {
@@ -177,30 +186,35 @@ impl<'a> ControllerDecisionBuilder<'a> {
             let leader_epoch = after.leader_epoch;
             self.events.push(EventKind::LeaderElected { partition: id, leader, leader_epoch, reason });
         }
+
         if before.isr != after.isr || before.elr != after.elr {
             let shrunk = before.isr.iter().any(|member| !after.isr.contains(member));
             let isr = after.isr.clone();
             let elr = after.elr.clone();
             self.events.push(EventKind::IsrChanged { partition: id, isr, elr, shrunk });
         }
+
         if changed.is_reassigned {
             self.events.push(EventKind::ReassignmentDone { partition: id, replicas: after.replicas.clone() });
         }
     }
 
-    /// Combines several changes of a partition into one.
+    /// Runs `apply`, which may change this partition several times and nothing else. The changes become one record, in
+    /// which each epoch rises at most once.
     pub(crate) fn merge_partition_changes(
         &mut self,
         id: PartitionId,
         apply: impl FnOnce(&mut ControllerDecisionBuilder),
     ) {
         let Some(before) = self.partition(id).cloned() else { return };
-        let records = self.records.len();
-        let events = self.events.len();
+        let first_record = self.records.len();
+        let first_event = self.events.len();
         apply(self);
-        if self.records.len() <= records + 1 {
+        let change_count = self.records.len() - first_record;
+        if change_count <= 1 {
             return;
         }
+
         let after = self.partition(id).expect("it was just changed").clone();
         let has_new_leader = after.leader != before.leader;
         let state = PartitionState {
@@ -208,15 +222,20 @@ impl<'a> ControllerDecisionBuilder<'a> {
             partition_epoch: before.partition_epoch + 1,
             ..after
         };
-        let reasons = self.events.drain(events..).filter_map(|event| match event {
-            EventKind::LeaderElected { reason, .. } => Some(reason),
-            _ => None,
-        });
-        let election = reasons.reduce(|_, last| last).filter(|_| has_new_leader);
-        self.records.truncate(records);
+
+        // The records and events of the single changes are replaced. Only the reason of the last election is kept.
+        let mut last_reason = None;
+        for event in self.events.drain(first_event..) {
+            if let EventKind::LeaderElected { reason, .. } = event {
+                last_reason = Some(reason);
+            }
+        }
+        let election = last_reason.filter(|_| has_new_leader);
+        self.records.truncate(first_record);
         self.record_change(id, &before, PartitionChangeResult { state, election, is_reassigned: false });
     }
 
+    /// Adds the record and the events for a partition's new state, which later steps of this decision then see.
     fn record_change(&mut self, id: PartitionId, before: &PartitionState, changed: PartitionChangeResult) {
         self.emit_change_events(id, before, &changed);
         let topic = id.topic;
@@ -225,7 +244,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
         self.partitions.insert(id, changed.state);
     }
 
-    /// Changes up to a portion of the partitions that `affected` selects, starting at `from`. Returns where to continue, or `None`.
+    /// Calls `apply` for the partitions that `affected` selects, from `from` on, but for at most `partitions_per_step`
+    /// of them. Returns the partition to continue with, or `None` if none is left.
     pub(crate) fn change_partition_batch(
         &mut self,
         from: Option<PartitionId>,
@@ -235,6 +255,8 @@ impl<'a> ControllerDecisionBuilder<'a> {
         self.change_partitions_up_to(self.config.partitions_per_step, from, affected, apply)
     }
 
+    /// Calls `apply` for at most `limit` affected partitions, in order of topic id and number. Returns the first
+    /// affected partition that is left.
     fn change_partitions_up_to(
         &mut self,
         limit: usize,
@@ -243,21 +265,26 @@ impl<'a> ControllerDecisionBuilder<'a> {
         apply: impl Fn(&mut ControllerDecisionBuilder, PartitionId, PartitionElectionRules),
     ) -> Option<PartitionId> {
         let image = self.image;
-        let mut left = limit;
+        let mut remaining = limit;
         let from = from.unwrap_or(PartitionId::new(TopicId::NONE, i32::MIN));
+
         for topic in image.topics.range(from.topic..).map(|(_, topic)| topic) {
-            let mut rules = None;
+            // The rules are resolved only for topics that have an affected partition.
+            let mut topic_rules = None;
             let first = if topic.id == from.topic { from.partition } else { i32::MIN };
-            for (number, committed) in topic.partitions.range(first..) {
+            for (number, in_image) in topic.partitions.range(first..) {
                 let id = PartitionId::new(topic.id, *number);
-                if affected(self.partitions.get(&id).unwrap_or(committed)) {
-                    if left == 0 {
-                        return Some(id);
-                    }
-                    left -= 1;
-                    let rules = *rules.get_or_insert_with(|| self.election_rules(&topic.name));
-                    apply(self, id, rules);
+                let current = self.partitions.get(&id).unwrap_or(in_image);
+                if !affected(current) {
+                    continue;
                 }
+                if remaining == 0 {
+                    return Some(id);
+                }
+
+                remaining -= 1;
+                let rules = *topic_rules.get_or_insert_with(|| self.election_rules(&topic.name));
+                apply(self, id, rules);
             }
         }
         None
@@ -276,14 +303,10 @@ impl<'a> ControllerDecisionBuilder<'a> {
         assert_eq!(rest, None, "there is no limit");
     }
 
-    /// The decision, and what it leaves for later.
-    pub(crate) fn finish(
-        self,
-        reply: Option<ControllerDecisionResponse>,
-    ) -> (ControllerDecision, Vec<LeaderAndIsrSweep>) {
-        (
-            ControllerDecision { records: self.records, reply, events: self.events, responds_at_once: false },
-            self.deferred_sweeps,
-        )
+    /// Completes the decision with its response.
+    pub(crate) fn finish(self, reply: Option<ControllerDecisionResponse>) -> FinishedDecision {
+        let decision =
+            ControllerDecision { records: self.records, reply, events: self.events, responds_at_once: false };
+        FinishedDecision { decision, deferred_sweeps: self.deferred_sweeps }
     }
 }

@@ -91,7 +91,9 @@ impl MetadataImage {
 
     /// Whether a broker is registered, unfenced and not stopping: it may lead and join an ISR.
     pub(crate) fn is_broker_active(&self, broker: BrokerId) -> bool {
-        self.brokers.get(&broker).is_some_and(|b| !b.fenced && !b.in_controlled_shutdown)
+        self.brokers
+            .get(&broker)
+            .is_some_and(|registration| !registration.fenced && !registration.in_controlled_shutdown)
     }
 
     /// The value that is set for a resource itself (no defaults, no inheritance).
@@ -120,6 +122,7 @@ impl MetadataImage {
         assert!(epoch >= self.epoch, "record of epoch {epoch} after one of epoch {}", self.epoch);
         self.end_offset = offset + 1;
         self.epoch = epoch;
+
         match record {
             MetadataRecord::LeaderChange { .. } | MetadataRecord::NoOp => {}
             MetadataRecord::Voters { voters } => {
@@ -202,6 +205,7 @@ impl MetadataImage {
         assert!(before.is_none_or(|before| before.broker_epoch < broker_epoch), "broker epochs rise");
     }
 
+    /// Sets those flags of a broker's registration that are `Some`.
     fn change_registration(
         &mut self,
         broker: BrokerId,
@@ -211,6 +215,7 @@ impl MetadataImage {
     ) {
         let registration = self.brokers.get_mut(&broker).expect("a changed broker is registered");
         assert_eq!(registration.broker_epoch, broker_epoch, "the changed registration is the current one");
+
         if let Some(fenced) = fenced {
             registration.fenced = fenced;
         }
@@ -225,13 +230,17 @@ impl MetadataImage {
         assert!(self.topic_ids.insert(name.to_owned(), id).is_none(), "one topic has a name at a time");
     }
 
+    /// Removes a topic with its partitions and its configuration.
     fn remove_topic(&mut self, id: TopicId, delta: &mut MetadataDelta) {
         let topic = self.topics.remove(&id).expect("a removed topic was there");
         self.topic_ids.remove(&topic.name);
+
         let resource = ConfigResource::Topic(topic.name.clone());
         if self.configs.remove(&resource).is_some() {
             delta.configs.insert(resource);
         }
+
+        // Earlier records of the same delta may have changed its partitions, which no longer exist.
         delta.partitions.retain(|partition| partition.topic != id);
         delta.removed_topics.insert(id, topic);
     }
@@ -243,6 +252,7 @@ impl MetadataImage {
         assert!(before.leader_epoch <= state.leader_epoch, "leader epochs do not fall");
     }
 
+    /// Sets or removes one value. A resource without values has no entry.
     fn set_config(&mut self, resource: &ConfigResource, key: &str, value: Option<&String>) {
         let values = self.configs.entry(resource.clone()).or_default();
         match value {
@@ -254,6 +264,7 @@ impl MetadataImage {
         }
     }
 
+    /// A topic to change. It is copied first if another image shares it.
     fn topic_mut(&mut self, id: TopicId) -> &mut TopicImage {
         Arc::make_mut(self.topics.get_mut(&id).expect("a partition's topic is there"))
     }
@@ -281,11 +292,13 @@ impl MetadataImage {
             configs: differing_keys(&before.configs, &after.configs),
             ..MetadataDelta::default()
         };
+
         for (id, topic) in &before.topics {
             if !after.topics.contains_key(id) {
                 delta.removed_topics.insert(*id, topic.clone());
             }
         }
+
         for (id, topic) in &after.topics {
             match before.topics.get(id) {
                 Some(same) if Arc::ptr_eq(same, topic) => {}

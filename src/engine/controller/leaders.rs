@@ -24,11 +24,12 @@ impl LeaderAndIsrSweep {
         LeaderAndIsrSweep { cause, fences_brokers: false, resume_at: None }
     }
 
-    /// The same, for brokers that are fenced at its end.
+    /// A sweep from the first partition on, whose brokers are fenced at its end.
     pub(crate) fn with_fencing(cause: BulkPartitionChangeCause) -> LeaderAndIsrSweep {
         LeaderAndIsrSweep { fences_brokers: true, ..LeaderAndIsrSweep::new(cause) }
     }
 
+    /// The brokers that its cause names.
     pub(crate) fn brokers(&self) -> &[BrokerId] {
         match &self.cause {
             BulkPartitionChangeCause::BrokerLeft(broker)
@@ -37,11 +38,6 @@ impl LeaderAndIsrSweep {
             BulkPartitionChangeCause::SessionsExpired { brokers, .. } => brokers,
             BulkPartitionChangeCause::Leaderless | BulkPartitionChangeCause::UncleanElection => &[],
         }
-    }
-
-    /// Whether its brokers are fenced at its end.
-    pub(crate) fn fences_brokers(&self) -> bool {
-        self.fences_brokers
     }
 
     /// The brokers that count as absent until it is complete.
@@ -53,34 +49,44 @@ impl LeaderAndIsrSweep {
     pub(crate) fn run_batch(mut self, draft: &mut ControllerDecisionBuilder) -> bool {
         let is_done = self.advance_one_batch(draft);
         if self.fences_brokers && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft)) {
-            self.brokers().iter().for_each(|broker| write_fencing_record(draft, *broker));
+            for broker in self.brokers() {
+                write_fencing_record(draft, *broker);
+            }
         }
+
         if !is_done {
             draft.defer_sweep(self);
         }
         is_done
     }
 
-    /// The same for a broker that registers. If that was all, the same decision registers it as fenced. If not, its old registration is fenced at the end.
-    pub(crate) fn run_before_registration(mut self, draft: &mut ControllerDecisionBuilder, is_unfenced: bool) -> bool {
+    /// Changes the first batch of partitions for a broker that registers. Returns whether that was the last one; then
+    /// the new registration fences the broker. Otherwise later steps continue, and fence the old registration at the end.
+    pub(crate) fn run_before_registration(mut self, draft: &mut ControllerDecisionBuilder, was_unfenced: bool) -> bool {
         let is_done = self.advance_one_batch(draft);
         if !is_done {
-            self.fences_brokers = is_unfenced;
+            self.fences_brokers = was_unfenced;
             draft.defer_sweep(self);
         }
         is_done
     }
 
+    /// Changes the next batch of partitions, and notes where to continue. Returns whether none is left.
     fn advance_one_batch(&mut self, draft: &mut ControllerDecisionBuilder) -> bool {
-        let is_unfenced = matches!(self.cause, BulkPartitionChangeCause::BrokerUnfenced(_));
-        // A broker that was back when the sweep began may have left since.
-        for broker in self.brokers().iter().filter(|_| !is_unfenced || self.resume_at.is_none()) {
-            draft.set_broker_active(*broker, is_unfenced);
+        // An unfenced broker is marked as active only for the first batch, because it may have left again since.
+        let is_unfencing = matches!(self.cause, BulkPartitionChangeCause::BrokerUnfenced(_));
+        let is_first_batch = self.resume_at.is_none();
+        if !is_unfencing || is_first_batch {
+            for broker in self.brokers() {
+                draft.set_broker_active(*broker, is_unfencing);
+            }
         }
+
         self.resume_at = self.change_partitions(draft);
         self.resume_at.is_none()
     }
 
+    /// Changes one batch of the partitions that the cause affects. Returns the partition to continue with.
     fn change_partitions(&self, draft: &mut ControllerDecisionBuilder) -> Option<PartitionId> {
         match &self.cause {
             BulkPartitionChangeCause::BrokerLeft(broker) => draft.change_partition_batch(
@@ -101,7 +107,7 @@ impl LeaderAndIsrSweep {
             BulkPartitionChangeCause::BrokerUnfenced(broker) => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.leader.is_none() && partition.replicas.contains(broker),
-                |draft, id, rules| _ = draft.change_partition(id, rules, |_| ()),
+                elect_by_topic_rules,
             ),
             BulkPartitionChangeCause::Leaderless => draft.change_partition_batch(
                 self.resume_at,
@@ -110,17 +116,22 @@ impl LeaderAndIsrSweep {
                     _ = draft.change_partition(id, rules, |change| change.election = LeaderElectionType::InSync)
                 },
             ),
-            // A change starts with the election that the topic's rules allow.
             BulkPartitionChangeCause::UncleanElection => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.leader.is_none(),
-                |draft, id, rules| _ = draft.change_partition(id, rules, |_| ()),
+                elect_by_topic_rules,
             ),
         }
     }
 }
 
-/// Removes silent brokers from an ISR. The states in between are never visible.
+/// Holds the election that the topic's rules allow. Every change includes it, so an empty one is enough.
+fn elect_by_topic_rules(draft: &mut ControllerDecisionBuilder, id: PartitionId, rules: PartitionElectionRules) {
+    draft.change_partition(id, rules, |_| ());
+}
+
+/// Removes the `expired` brokers from an ISR, one after the other. The changes are merged, so the states in between are
+/// never visible. Those in `unclean` do not become eligible.
 fn remove_expired_from_isr(
     draft: &mut ControllerDecisionBuilder,
     id: PartitionId,
@@ -129,11 +140,14 @@ fn remove_expired_from_isr(
     unclean: &[BrokerId],
 ) {
     draft.merge_partition_changes(id, |draft| {
-        let expired = draft.partition(id).map_or_else(Vec::new, |partition| isr_removal_order(partition, expired));
-        for (position, broker) in expired.iter().enumerate() {
-            for (other, expired) in expired.iter().enumerate() {
-                draft.set_broker_active(*expired, other > position);
+        let removal_order =
+            draft.partition(id).map_or_else(Vec::new, |partition| isr_removal_order(partition, expired));
+        for (position, broker) in removal_order.iter().enumerate() {
+            // Those that leave later still count as active in this step.
+            for (other_position, other) in removal_order.iter().enumerate() {
+                draft.set_broker_active(*other, other_position > position);
             }
+
             let Some(before) = draft.partition(id).filter(|before| before.isr.contains(broker)).cloned() else {
                 continue;
             };
@@ -142,22 +156,27 @@ fn remove_expired_from_isr(
                 if unclean.contains(broker) {
                     change.unclean.push(*broker);
                 }
-                if before.isr.iter().all(|member| expired.contains(member)) {
+
+                let is_whole_isr_expired = before.isr.iter().all(|member| removal_order.contains(member));
+                if is_whole_isr_expired {
                     change.left_together.push(*broker);
                 } else {
-                    change.leader_continues = before.leader.is_some_and(|leader| !expired.contains(&leader));
+                    change.leader_continues = before.leader.is_some_and(|leader| !removal_order.contains(&leader));
                 }
             });
         }
     });
 }
 
-/// The leader has at least the records of the others: it leaves last, and is the first to lead again. Preferred ones leave just before it.
+/// The expired replicas in the order in which they leave the ISR. The leader has at least the records of the others, so
+/// it leaves last and is the first to lead again. The preferred replicas leave just before it.
 fn isr_removal_order(partition: &PartitionState, expired: &[BrokerId]) -> Vec<BrokerId> {
     let followers = partition.replicas.iter().rev().filter(|replica| partition.leader != Some(**replica));
     followers.chain(&partition.leader).copied().filter(|replica| expired.contains(replica)).collect()
 }
 
+/// Removes a broker that may have lost records from ISR and ELR, in one batch of partitions. With a new disk it is no
+/// leader of last resort either. Returns the partition to continue with.
 fn remove_unclean_broker_replicas(
     draft: &mut ControllerDecisionBuilder,
     from: Option<PartitionId>,
@@ -170,6 +189,7 @@ fn remove_unclean_broker_replicas(
             || (partition.elr.contains(&broker) && !keeps_elr)
             || (is_wiped && partition.last_known_elr.contains(&broker))
     };
+
     draft.change_partition_batch(from, is_affected, |draft, id, rules| {
         if is_wiped && draft.partition(id).is_some_and(|partition| partition.last_known_elr.contains(&broker)) {
             draft.emit_event(EventKind::KafkaDiffers {
@@ -177,6 +197,7 @@ fn remove_unclean_broker_replicas(
                 difference: FailoverDifference::EmptyLeaderExcluded(broker),
             });
         }
+
         draft.change_partition(id, rules, |change| {
             change.isr.retain(|member| *member != broker);
             if !keeps_elr {
@@ -202,7 +223,7 @@ fn write_fencing_record(draft: &mut ControllerDecisionBuilder, broker: BrokerId)
     });
 }
 
-/// The broker is no longer part of the cluster.
+/// Removes a broker that leaves the cluster from every ISR and ELR, and from the replicas that were last in sync.
 pub(super) fn on_broker_unregistered(draft: &mut ControllerDecisionBuilder, broker: BrokerId) {
     draft.set_broker_active(broker, false);
     draft.change_all_partitions(

@@ -5,7 +5,7 @@
 //! applied in order. Volatile state (sessions, timers) can be lost at any time, and the next controller works without it.
 //!
 //! The controller does not append, send or wait: the broker does, and drops the controller when it no longer leads the quorum. Decisions about
-//! thousands of partitions are split into portions, one per step (`leaders.rs`).
+//! thousands of partitions are split into batches, one per step (`leaders.rs`).
 
 pub(crate) mod access;
 pub(crate) mod admin;
@@ -43,7 +43,9 @@ use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::admin_context::ControllerAdminDecisionContext;
 pub(crate) use crate::controller::broker_request::BrokerToControllerRequest;
 use crate::controller::brokers::BrokerHeartbeatSessions;
-use crate::controller::decision_builder::{BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep};
+use crate::controller::decision_builder::{
+    BulkPartitionChangeCause, ControllerDecisionBuilder, FinishedDecision, LeaderAndIsrSweep,
+};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use crate::observe::EventKind;
@@ -111,7 +113,9 @@ pub struct ControllerDecision {
 pub struct Controller {
     image: MetadataImage,
     broker_sessions: BrokerHeartbeatSessions,
+    /// When preferred leaders are elected next; `None` if `auto.leader.rebalance.enable` is off.
     next_balance: Option<Instant>,
+    /// When leaderless partitions are next checked for an unclean election.
     next_unclean_election: Instant,
     /// When to look for expired delegation tokens, if there are any.
     next_token_check: Instant,
@@ -135,25 +139,20 @@ impl Controller {
         if image.features.is_empty() {
             features::bootstrap_cluster(&mut draft);
         }
-        let (decision, _) = draft.finish(None);
-        let broker_sessions =
-            BrokerHeartbeatSessions::from_image(&image, env.now, env.config.broker_session_timeout_ms);
-        let next_balance = next_leader_balance_at(env);
-        let next_unclean_election = env.now.plus_millis(elections::unclean_election_interval_ms(env.config));
-        // The previous controller may have ended in the middle of one.
-        let sweeps = VecDeque::from([LeaderAndIsrSweep::new(BulkPartitionChangeCause::Leaderless)]);
-        let next_sweep_at = env.now.just_after();
-        let next_token_check = env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
-        let mutation_quotas = ControllerMutationQuotas::default();
+        let decision = draft.finish(None).decision;
+
+        let config = env.config;
+        let broker_sessions = BrokerHeartbeatSessions::from_image(&image, env.now, config.broker_session_timeout_ms);
         let controller = Controller {
             image,
             broker_sessions,
-            next_balance,
-            next_unclean_election,
-            next_token_check,
-            sweeps,
-            next_sweep_at,
-            mutation_quotas,
+            next_balance: next_leader_balance_at(env),
+            next_unclean_election: env.now.plus_millis(elections::unclean_election_interval_ms(config)),
+            next_token_check: env.now.plus_millis(config.clients.tokens.expiry_check_interval_ms),
+            // The previous controller may have ended in the middle of a sweep.
+            sweeps: VecDeque::from([LeaderAndIsrSweep::new(BulkPartitionChangeCause::Leaderless)]),
+            next_sweep_at: env.now.just_after(),
+            mutation_quotas: ControllerMutationQuotas::default(),
         };
         (controller, decision)
     }
@@ -175,27 +174,25 @@ impl Controller {
         request: &BrokerToControllerRequest,
     ) -> ControllerDecision {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
-        let is_heartbeat = matches!(request, BrokerToControllerRequest::Heartbeat(_));
-        let response =
-            match request {
-                BrokerToControllerRequest::Register(request) => PeerResponse::RegisterBroker(brokers::register_broker(
-                    &mut self.broker_sessions,
-                    &mut draft,
-                    env.now,
-                    request,
-                )),
-                BrokerToControllerRequest::Heartbeat(request) => PeerResponse::BrokerHeartbeat(
-                    brokers::handle_heartbeat(&mut self.broker_sessions, &mut draft, env.now, request),
-                ),
-                BrokerToControllerRequest::AlterPartition(request) => {
-                    PeerResponse::AlterPartition(isr::alter_partitions(&mut draft, request))
-                }
-                BrokerToControllerRequest::AllocateProducerIds(request) => {
-                    PeerResponse::AllocateProducerIds(producer_ids::allocate(&mut draft, request))
-                }
-            };
+        let sessions = &mut self.broker_sessions;
+        let response = match request {
+            BrokerToControllerRequest::Register(request) => {
+                PeerResponse::RegisterBroker(brokers::register_broker(sessions, &mut draft, env.now, request))
+            }
+            BrokerToControllerRequest::Heartbeat(request) => {
+                PeerResponse::BrokerHeartbeat(brokers::handle_heartbeat(sessions, &mut draft, env.now, request))
+            }
+            BrokerToControllerRequest::AlterPartition(request) => {
+                PeerResponse::AlterPartition(isr::alter_partitions(&mut draft, request))
+            }
+            BrokerToControllerRequest::AllocateProducerIds(request) => {
+                PeerResponse::AllocateProducerIds(producer_ids::allocate(&mut draft, request))
+            }
+        };
+
         let finished = draft.finish(Some(ControllerDecisionResponse::Peer(response)));
         let mut decision = self.queue_leader_isr_sweeps(env.now, finished);
+        let is_heartbeat = matches!(request, BrokerToControllerRequest::Heartbeat(_));
         decision.responds_at_once = is_heartbeat && decision.records.is_empty();
         decision
     }
@@ -221,30 +218,29 @@ impl Controller {
         request: &dyn ControllerAdminRequestHandler,
     ) -> ControllerDecision {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
-        let sessions = &mut self.broker_sessions;
         let windows = env.config.clients.controller_quota;
-        let wall_ms = env.wall_ms;
-        let permits = self.mutation_quotas.budget_for_client(
+        let mutation_budget = self.mutation_quotas.budget_for_client(
             &self.image.quotas,
             (requester.user, requester.client_id),
             windows,
             env.now,
         );
-        let AdminRequestOrigin { version, principal, .. } = requester;
         let mut context = ControllerAdminDecisionContext {
             draft: &mut draft,
-            sessions,
+            sessions: &mut self.broker_sessions,
             rng: env.rng,
-            permits,
-            version,
-            principal,
-            wall_ms,
+            mutation_budget,
+            version: requester.version,
+            principal: requester.principal,
+            wall_ms: env.wall_ms,
         };
         let mut response = request.decide_response(&mut context);
-        let throttle_ms = i32::try_from(context.permits.throttle_ms).unwrap_or(i32::MAX);
+
+        let throttle_ms = i32::try_from(context.mutation_budget.throttle_ms).unwrap_or(i32::MAX);
         if let Some(field) = response.throttle_ms().filter(|_| throttle_ms > 0) {
             *field = throttle_ms;
         }
+
         let finished = draft.finish(Some(ControllerDecisionResponse::Client(response)));
         let decision = self.queue_leader_isr_sweeps(env.now, finished);
         if env.config.elections.unclean_at_once && decision.records.iter().any(enables_unclean_elections) {
@@ -253,40 +249,43 @@ impl Controller {
         decision
     }
 
-    fn queue_leader_isr_sweeps(
-        &mut self,
-        now: Instant,
-        (decision, rest): (ControllerDecision, Vec<LeaderAndIsrSweep>),
-    ) -> ControllerDecision {
-        if !rest.is_empty() {
-            self.sweeps.extend(rest);
+    /// Queues the sweeps that a decision has left for later steps, and returns the decision.
+    fn queue_leader_isr_sweeps(&mut self, now: Instant, finished: FinishedDecision) -> ControllerDecision {
+        if !finished.deferred_sweeps.is_empty() {
+            self.sweeps.extend(finished.deferred_sweeps);
             self.next_sweep_at = now.just_after();
         }
-        decision
+        finished.decision
     }
 
     /// Decides what is due: continues a sweep, fences brokers with expired sessions, restores preferred leaders, elects unclean leaders where allowed, and
     /// removes expired tokens.
     pub(crate) fn decide_due_work(&mut self, env: &mut ControllerDecisionContext) -> ControllerDecision {
+        // Only one sweep continues in a step, so that heartbeats do not wait. If it is unfinished, it is queued again.
         let is_sweep_due = self.next_sweep_at <= env.now;
         let sweep = if is_sweep_due { self.sweeps.pop_front() } else { None };
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         if let Some(sweep) = sweep {
             sweep.run_batch(&mut draft);
         }
+
         brokers::fence_expired_brokers(&mut self.broker_sessions, &mut draft, env.now);
+
         if self.next_balance.is_some_and(|at| at <= env.now) {
             let is_done = elections::elect_preferred_leaders(&mut draft);
             self.next_balance = if is_done { next_leader_balance_at(env) } else { Some(env.now) };
         }
+
         if self.next_unclean_election <= env.now {
             LeaderAndIsrSweep::new(BulkPartitionChangeCause::UncleanElection).run_batch(&mut draft);
             self.next_unclean_election = env.now.plus_millis(elections::unclean_election_interval_ms(env.config));
         }
+
         if self.has_delegation_tokens() && self.next_token_check <= env.now {
             access::tokens::remove_expired_tokens(&mut draft, env.wall_ms);
             self.next_token_check = env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
         }
+
         let finished = draft.finish(None);
         if is_sweep_due {
             self.next_sweep_at = env.now.just_after();
@@ -307,6 +306,7 @@ impl Controller {
             (!self.sweeps.is_empty()).then_some(Wake { at: self.next_sweep_at, reason: "more partitions are decided" });
         let tokens = Wake { at: self.next_token_check, reason: "delegation tokens are looked at" };
         let tokens = self.has_delegation_tokens().then_some(tokens);
+
         [session, balance, sweeps, tokens].into_iter().fold(Some(unclean), Wake::earlier)
     }
 
@@ -316,6 +316,7 @@ impl Controller {
         for (offset, record) in (base_offset..).zip(records) {
             self.image.apply(offset, epoch, record, &mut delta);
         }
+
         for broker in delta.brokers {
             let is_fenced = self.image.brokers.get(&broker).is_none_or(|registration| registration.fenced);
             self.broker_sessions.set_fenced(broker, is_fenced);

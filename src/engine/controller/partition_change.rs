@@ -118,49 +118,39 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// The next state; `None` if nothing changes.
+    /// The next state, with the election and the changes of the ELR that follow from the request; `None` if nothing
+    /// changes.
     pub(crate) fn build(mut self) -> Option<PartitionChangeResult> {
         let is_reassigned = self.complete_reassignment();
         let min_isr = usize::try_from(self.rules.min_insync_replicas).unwrap_or(0).clamp(1, self.replicas.len().max(1));
         self.update_elr(min_isr);
         self.update_last_in_sync(min_isr);
+
+        // A leader from outside the ISR starts a new epoch, even if the same broker has led before.
         let (leader, reason) = self.elect_leader();
         let is_from_isr = matches!(reason, PartitionElectionReason::InSync | PartitionElectionReason::Preferred);
         let has_new_leader = leader != self.before.leader || (leader.is_some() && !is_from_isr);
-        let mut is_recovering = self.is_recovering;
         if let Some(leader) = leader {
-            match reason {
-                PartitionElectionReason::EligibleLeaderReplica => {
-                    self.isr = vec![leader];
-                    self.elr.retain(|replica| *replica != leader);
-                    if self.isr.len() >= min_isr {
-                        // It may continue alone, so all others are behind it.
-                        self.last_in_sync.clear();
-                    }
-                }
-                PartitionElectionReason::LastKnownLeader | PartitionElectionReason::Unclean => {
-                    self.isr = vec![leader];
-                    self.elr.clear();
-                    is_recovering = true;
-                }
-                _ => {}
-            }
+            self.add_elected_leader_to_isr(leader, reason, min_isr);
         }
+
         if self.isr.is_empty() && !self.rules.has_elr {
             // Without ELR the last member of the ISR stays in it, alive or not: only it is known to have all records.
             let stays = |member: &BrokerId| !self.is_damaged(*member);
             self.isr = self.before.isr.iter().copied().filter(stays).collect();
         }
-        let keeps_elr = self.rules.mutant == Some(Mutant::EligibleReplicasNotCleared);
-        if (self.isr.len() >= min_isr && !keeps_elr) || !self.rules.has_elr {
+        if !self.needs_elr(min_isr) {
             self.elr.clear();
         }
+
+        let has_lost_replica = self.before.replicas.iter().any(|replica| !self.replicas.contains(replica));
+        let bumps_leader_epoch = has_new_leader || has_lost_replica || self.bumps_leader_epoch;
         let last_known_elr = self.last_known_elr(leader);
-        let lost_replica = self.before.replicas.iter().any(|replica| !self.replicas.contains(replica));
-        let raise = i32::from(has_new_leader || lost_replica || self.bumps_leader_epoch);
         let damaged = self.still_damaged_replicas(leader);
         let mut last_in_sync = self.last_in_sync;
         last_in_sync.retain(|replica| !self.isr.contains(replica) && !self.elr.contains(replica));
+
+        // The partition epoch is raised only after the comparison has shown a change.
         let state = PartitionState {
             replicas: self.replicas,
             isr: self.isr,
@@ -169,15 +159,16 @@ impl<'a> PartitionChangeBuilder<'a> {
             adding: self.adding,
             removing: self.removing,
             leader,
-            leader_epoch: self.before.leader_epoch + raise,
+            leader_epoch: self.before.leader_epoch + i32::from(bumps_leader_epoch),
             partition_epoch: self.before.partition_epoch,
-            is_recovering,
+            is_recovering: self.is_recovering,
             last_in_sync,
             damaged,
         };
         if state == *self.before {
             return None;
         }
+
         let reason = if is_reassigned && reason == PartitionElectionReason::InSync {
             PartitionElectionReason::Reassignment
         } else {
@@ -187,12 +178,35 @@ impl<'a> PartitionChangeBuilder<'a> {
         Some(PartitionChangeResult { state, election: has_new_leader.then_some(reason), is_reassigned })
     }
 
+    /// Makes a leader that was elected from outside the ISR its only member.
+    fn add_elected_leader_to_isr(&mut self, leader: BrokerId, reason: PartitionElectionReason, min_isr: usize) {
+        match reason {
+            PartitionElectionReason::EligibleLeaderReplica => {
+                self.isr = vec![leader];
+                self.elr.retain(|replica| *replica != leader);
+                if self.isr.len() >= min_isr {
+                    // It may continue alone, so all others are behind it.
+                    self.last_in_sync.clear();
+                }
+            }
+            PartitionElectionReason::LastKnownLeader | PartitionElectionReason::Unclean => {
+                self.isr = vec![leader];
+                self.elr.clear();
+                self.is_recovering = true;
+            }
+            _ => {}
+        }
+    }
+
     /// Completes a reassignment when the added replicas are in sync, and removes the old ones. A lower replication factor
     /// needs all remaining replicas in sync (`PartitionReassignmentReplicas`).
+    ///
+    /// Returns whether it has completed one.
     fn complete_reassignment(&mut self) -> bool {
         if self.adding.is_empty() && self.removing.is_empty() {
             return false;
         }
+
         let stays = |replica: &BrokerId| !self.removing.contains(replica);
         let replicas: Vec<BrokerId> = self.replicas.iter().copied().filter(stays).collect();
         let isr: Vec<BrokerId> = self.isr.iter().copied().filter(stays).collect();
@@ -200,6 +214,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         if isr.is_empty() || !required.iter().all(|replica| isr.contains(replica)) {
             return false;
         }
+
         self.replicas = replicas;
         self.isr = isr;
         self.adding.clear();
@@ -207,19 +222,26 @@ impl<'a> PartitionChangeBuilder<'a> {
         true
     }
 
+    /// Whether the partition has eligible replicas: only with the feature, and while the ISR is below the minimum.
+    fn needs_elr(&self, min_isr: usize) -> bool {
+        let keeps_elr = self.rules.mutant == Some(Mutant::EligibleReplicasNotCleared);
+        self.rules.has_elr && (self.isr.len() < min_isr || keeps_elr)
+    }
+
     /// A replica that leaves an ISR below the minimum stays eligible: the high watermark does not rise until the ISR is
     /// large enough again, so the replica has every committed record.
     fn update_elr(&mut self, min_isr: usize) {
-        let keeps_elr = self.rules.mutant == Some(Mutant::EligibleReplicasNotCleared);
-        if !self.rules.has_elr || self.clears_elr || (self.isr.len() >= min_isr && !keeps_elr) {
+        if self.clears_elr || !self.needs_elr(min_isr) {
             self.elr.clear();
             return;
         }
+
         for replica in &self.before.isr {
             if !self.elr.contains(replica) {
                 self.elr.push(*replica);
             }
         }
+
         let isr = &self.isr;
         let unclean = &self.unclean;
         let replicas = &self.replicas;
@@ -227,44 +249,53 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.elr.sort();
     }
 
+    /// Whether a replica can lead without a loss: its broker is active, and it is in sync, or eligible while none is in
+    /// sync.
     fn is_valid_leader(&self, replica: BrokerId) -> bool {
         let is_complete = self.isr.contains(&replica) || (self.isr.is_empty() && self.elr.contains(&replica));
         is_complete && (self.may_lead)(replica)
     }
 
+    /// Chooses the leader, with the reason. It tries a clean election, then the leader of last resort, then an unclean
+    /// election.
     fn elect_leader(&self) -> (Option<BrokerId>, PartitionElectionReason) {
+        // A clean election takes the preferred replica if requested, else the current leader, else the first valid one.
         let from_elr = self.isr.is_empty();
-        let clean =
+        let clean_reason =
             if from_elr { PartitionElectionReason::EligibleLeaderReplica } else { PartitionElectionReason::InSync };
         if self.election == LeaderElectionType::Preferred
             && let Some(preferred) = self.replicas.first().copied().filter(|replica| self.is_valid_leader(*replica))
         {
-            return (Some(preferred), if from_elr { clean } else { PartitionElectionReason::Preferred });
+            return (Some(preferred), if from_elr { clean_reason } else { PartitionElectionReason::Preferred });
         }
         if let Some(leader) = self.before.leader.filter(|leader| self.is_valid_leader(*leader)) {
-            return (Some(leader), clean);
+            return (Some(leader), clean_reason);
         }
         if let Some(first) = self.replicas.iter().copied().find(|replica| self.is_valid_leader(*replica)) {
-            return (Some(first), clean);
+            return (Some(first), clean_reason);
         }
+
         if self.needs_last_resort_leader() {
             if let Some(last_known) = self.last_resort_leader() {
                 return (Some(last_known), PartitionElectionReason::LastKnownLeader);
             }
-            let lost =
+            let survivor =
                 leader_after_total_loss(self.last_complete_replicas(), &self.replicas, &self.damaged, self.may_lead);
-            if lost.is_some() {
-                return (lost, PartitionElectionReason::Unclean);
+            if survivor.is_some() {
+                return (survivor, PartitionElectionReason::Unclean);
             }
         }
+
+        // An unclean election takes a damaged replica only if there is no other kind.
         let is_unclean_allowed =
             self.election == LeaderElectionType::Unclean || self.rules.mutant == Some(Mutant::LeaderOutsideIsr);
-        let is_last_copy = self.replicas.iter().all(|replica| self.is_damaged(*replica));
+        let are_all_damaged = self.replicas.iter().all(|replica| self.is_damaged(*replica));
         let is_unclean_candidate =
-            |replica: &BrokerId| (self.may_lead)(*replica) && (is_last_copy || !self.is_damaged(*replica));
+            |replica: &BrokerId| (self.may_lead)(*replica) && (are_all_damaged || !self.is_damaged(*replica));
         if is_unclean_allowed && let Some(any) = self.replicas.iter().copied().find(is_unclean_candidate) {
             return (Some(any), PartitionElectionReason::Unclean);
         }
+
         (None, PartitionElectionReason::NoneEligible)
     }
 
@@ -295,15 +326,17 @@ impl<'a> PartitionChangeBuilder<'a> {
             .filter(|last| (self.may_lead)(*last))
     }
 
-    /// Without ELR, there is one only if a replica is damaged.
+    /// Whether there can be a leader of last resort. Without ELR, there is one only if a replica is damaged.
     fn allows_last_resort_leader(&self) -> bool {
         self.rules.has_elr || !self.damaged.is_empty()
     }
 
+    /// The last leader of a partition that has none now, as the leader of last resort. Empty if there is a `leader`.
     fn last_known_elr(&self, leader: Option<BrokerId>) -> Vec<BrokerId> {
         if leader.is_some() || !self.allows_last_resort_leader() {
             return Vec::new();
         }
+
         let led_last = self.before.leader.filter(|_| self.isr.is_empty());
         let mut last_known = led_last.map_or_else(|| self.before.last_known_elr.clone(), |leader| vec![leader]);
         last_known.retain(|replica| self.replicas.contains(replica) && !self.wiped.contains(replica));
@@ -316,20 +349,25 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// Records the replicas that left ISR or ELR without known damage, including those that leave now, until a leader continues without them.
     fn update_last_in_sync(&mut self, min_isr: usize) {
-        let mut last = std::mem::take(&mut self.last_in_sync);
-        if (self.is_leader_request || self.leader_continues) && self.isr.len() >= min_isr {
+        let has_leader_continued = (self.is_leader_request || self.leader_continues) && self.isr.len() >= min_isr;
+        if has_leader_continued {
+            self.last_in_sync.clear();
             return;
         }
+
+        // The list is in order of leaving, so a replica that is already in it moves to the end.
+        let mut last_in_sync = std::mem::take(&mut self.last_in_sync);
         let was_complete = |replica: &&BrokerId| self.before.isr.contains(replica) || self.before.elr.contains(replica);
         for replica in self.unclean.iter().chain(&self.left_together).filter(was_complete) {
-            last.retain(|known| known != replica);
-            last.push(*replica);
+            last_in_sync.retain(|known| known != replica);
+            last_in_sync.push(*replica);
         }
-        last.retain(|replica| {
+
+        last_in_sync.retain(|replica| {
             let is_lost = self.wiped.contains(replica) || self.unregistered.contains(replica);
             self.replicas.contains(replica) && !is_lost && !self.is_damaged(*replica)
         });
-        self.last_in_sync = last;
+        self.last_in_sync = last_in_sync;
     }
 
     /// The replicas that stay damaged: those not in sync, and a leader that is alone in its ISR, until it requests an ISR.

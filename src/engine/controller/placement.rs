@@ -47,9 +47,13 @@ pub struct ReplicaPlacer<'r> {
     round: Vec<RackBrokers>,
     /// The brokers that lead no partition of this round yet.
     pending_leaders: Vec<BrokerId>,
-    brokers: usize,
-    unfenced: usize,
+    /// How many brokers can get replicas, fenced or not.
+    broker_count: usize,
+    /// How many of them can lead. A round has this many partitions.
+    unfenced_count: usize,
+    /// Starts at random, and rises with each partition. It decides how far a round rotates the brokers of each rack.
     rotation: usize,
+    /// The index in `racks` of the rack with which the next round starts.
     first_rack: usize,
 }
 
@@ -72,21 +76,23 @@ impl<'r> ReplicaPlacer<'r> {
             if broker.fenced { rack.fenced.push(*id) } else { rack.unfenced.push(*id) }
         }
         let racks: Vec<RackBrokers> = racks.into_values().collect();
-        let unfenced = racks.iter().map(|rack| rack.unfenced.len()).sum();
-        let brokers = unfenced + racks.iter().map(|rack| rack.fenced.len()).sum::<usize>();
-        let below = |rng: &mut Prng, bound: usize| {
-            let bound = u64::try_from(bound.max(1)).expect("few brokers");
+        let unfenced_count = racks.iter().map(|rack| rack.unfenced.len()).sum();
+        let fenced_count: usize = racks.iter().map(|rack| rack.fenced.len()).sum();
+
+        let mut random_index = |count: usize| {
+            let bound = u64::try_from(count.max(1)).expect("few brokers");
             usize::try_from(rng.next_below(bound)).expect("few brokers")
         };
-        let first_rack = below(rng, racks.len());
-        let rotation = below(rng, unfenced);
+        let first_rack = random_index(racks.len());
+        let rotation = random_index(unfenced_count);
+
         ReplicaPlacer {
             rng,
             racks,
             round: Vec::new(),
             pending_leaders: Vec::new(),
-            brokers,
-            unfenced,
+            broker_count: unfenced_count + fenced_count,
+            unfenced_count,
             rotation,
             first_rack,
         }
@@ -97,14 +103,14 @@ impl<'r> ReplicaPlacer<'r> {
     /// # Errors
     /// Kafka's message.
     pub fn validate_replication_factor(&self, replication_factor: usize) -> Result<(), String> {
-        if self.unfenced == 0 {
+        if self.unfenced_count == 0 {
             return Err("All brokers are currently fenced.".to_owned());
         }
-        if replication_factor > self.brokers {
+        if replication_factor > self.broker_count {
             return Err(format!(
                 "The target replication factor of {replication_factor} cannot be reached because only {} broker(s) \
                  are registered.",
-                self.brokers
+                self.broker_count
             ));
         }
         Ok(())
@@ -119,23 +125,30 @@ impl<'r> ReplicaPlacer<'r> {
         if self.pending_leaders.is_empty() {
             self.begin_round();
         }
-        let position = self.unfenced - self.pending_leaders.len();
+
+        // Each partition of a round starts one rack and one broker further than the one before.
+        let position = self.unfenced_count - self.pending_leaders.len();
         let mut racks = rotate_racks(&self.round, position, position);
-        let leader = racks.iter().enumerate().find_map(|(rack, brokers)| {
-            Some((rack, brokers.unfenced.iter().position(|id| self.pending_leaders.contains(id))?))
-        });
-        let (rack, index) = leader.expect("a round has a pending leader");
-        racks.rotate_left(rack);
-        racks[0].unfenced.rotate_left(index);
+
+        // The leader is the first broker that does not lead in this round yet. It moves to the front, with its rack.
+        let is_pending = |id: &BrokerId| self.pending_leaders.contains(id);
+        let leader_rack = racks.iter().position(|rack| rack.unfenced.iter().any(is_pending));
+        racks.rotate_left(leader_rack.expect("a round has a pending leader"));
+        let leader_index = racks[0].unfenced.iter().position(is_pending).expect("this rack has the pending leader");
+        racks[0].unfenced.rotate_left(leader_index);
+        let leader = racks[0].unfenced[0];
+
         // The racks take turns, and each gives its fenced brokers last.
         let nth_of_each = |n| racks.iter().filter_map(move |rack| rack.unfenced.iter().chain(&rack.fenced).nth(n));
         let replicas: Vec<BrokerId> =
-            (0..self.brokers).flat_map(nth_of_each).copied().take(replication_factor).collect();
-        self.pending_leaders.retain(|id| *id != racks[0].unfenced[0]);
+            (0..self.broker_count).flat_map(nth_of_each).copied().take(replication_factor).collect();
+
+        self.pending_leaders.retain(|id| *id != leader);
         self.advance_rotation();
         replicas
     }
 
+    /// Fixes the order of the brokers for a new round, in which each unfenced broker leads one partition.
     fn begin_round(&mut self) {
         self.round = rotate_racks(&self.racks, self.first_rack, self.rotation / self.racks.len());
         self.pending_leaders = self.round.iter().flat_map(|rack| rack.unfenced.clone()).collect();
@@ -145,7 +158,8 @@ impl<'r> ReplicaPlacer<'r> {
     fn advance_rotation(&mut self) {
         self.rotation += 1;
         self.first_rack = (self.first_rack + 1) % self.racks.len();
-        if self.unfenced > 1 && self.rotation.is_multiple_of(self.unfenced) {
+
+        if self.unfenced_count > 1 && self.rotation.is_multiple_of(self.unfenced_count) {
             self.rng.shuffle(&mut self.racks);
             for rack in &mut self.racks {
                 self.rng.shuffle(&mut rack.unfenced);

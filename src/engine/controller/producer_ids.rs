@@ -19,10 +19,12 @@ pub(super) fn allocate(
     if let Err(error) = check_broker_epoch(draft.image, request.broker, request.broker_epoch) {
         return error_response(error);
     }
+
     let first = draft.image.next_producer_id;
     let Some(next) = first.checked_add(i64::from(BLOCK_SIZE)) else {
         return error_response(ErrorCode::UnknownServerError);
     };
+
     if draft.config.has_mutant(Mutant::ProducerIdsGivenTwice) {
         return AllocateProducerIdsResponse { error: ErrorCode::None, first, length: BLOCK_SIZE };
     }

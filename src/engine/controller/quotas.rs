@@ -23,7 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl ToErrorResponse for AlterClientQuotasRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        alter_quotas_response(self.entries.iter().map(|entry| (entry, Err((error, error.name().to_owned())))))
+        let entries = self.entries.iter().map(|entry| entry_result(entry, Err((error, error.name().to_owned()))));
+        AlterClientQuotasResponse::default().with_entries(entries.collect()).into()
     }
 }
 
@@ -31,19 +32,24 @@ impl ControllerAdminRequestHandler for AlterClientQuotasRequest {
     fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
         let mut seen = BTreeSet::new();
         let mut records = Vec::new();
-        let response = alter_quotas_response(self.entries.iter().map(|entry| {
-            let changed = parse_entity(entry).and_then(|entity| {
+        let mut entries = Vec::with_capacity(self.entries.len());
+        for entry in &self.entries {
+            let changes = parse_entity(entry).and_then(|entity| {
                 if !seen.insert(entity.clone()) {
                     return invalid_request(format!("Ignoring duplicate entity {entity}"));
                 }
                 quota_records(&context.draft.image.quotas, &entity, &entry.ops)
             });
-            (entry, changed.map(|new| records.extend(new)))
-        }));
-        if !self.validate_only {
-            records.into_iter().for_each(|record| context.draft.push_record(record));
+            let outcome = changes.map(|changes| records.extend(changes));
+            entries.push(entry_result(entry, outcome));
         }
-        response
+
+        if !self.validate_only {
+            for record in records {
+                context.draft.push_record(record);
+            }
+        }
+        AlterClientQuotasResponse::default().with_entries(entries).into()
     }
 }
 
@@ -51,24 +57,25 @@ fn invalid_request<T>(message: impl Into<String>) -> Result<T, ApiError> {
     Err((ErrorCode::InvalidRequest, message.into()))
 }
 
-fn alter_quotas_response<'a>(results: impl Iterator<Item = (&'a RequestedEntry, Result<(), ApiError>)>) -> Response {
+/// The part of the response for one requested entity.
+fn entry_result(entry: &RequestedEntry, outcome: Result<(), ApiError>) -> EntryData {
     let to_wire = |part: &RequestedEntity| {
         EntityData::default().with_entity_type(part.entity_type.clone()).with_entity_name(part.entity_name.clone())
     };
-    let entry = |(entry, result): (&RequestedEntry, Result<(), ApiError>)| {
-        let (error, message) = match result {
-            Ok(()) => (ErrorCode::None, None),
-            Err((error, message)) => (error, Some(StrBytes::from_string(message))),
-        };
-        let data = EntryData::default().with_error_code(error.code()).with_error_message(message);
-        // Kafka answers from a hash map, in which `client-id` comes before `user`.
-        let mut entity: Vec<EntityData> = entry.entity.iter().map(to_wire).collect();
-        entity.sort_by(|a, b| a.entity_type.cmp(&b.entity_type));
-        data.with_entity(entity)
-    };
-    AlterClientQuotasResponse::default().with_entries(results.map(entry).collect()).into()
+    // Kafka answers from a hash map, in which `client-id` comes before `user`.
+    let mut entity: Vec<EntityData> = entry.entity.iter().map(to_wire).collect();
+    entity.sort_by(|a, b| a.entity_type.cmp(&b.entity_type));
+
+    let result = EntryData::default().with_entity(entity);
+    match outcome {
+        Ok(()) => result.with_error_code(ErrorCode::None.code()).with_error_message(None),
+        Err((error, message)) => {
+            result.with_error_code(error.code()).with_error_message(Some(StrBytes::from_string(message)))
+        }
+    }
 }
 
+/// The entity that an entry names: a user, a client id, both, or an address alone.
 fn parse_entity(entry: &RequestedEntry) -> Result<QuotaEntity, ApiError> {
     let mut entity = QuotaEntity::default();
     for part in &entry.entity {
@@ -82,16 +89,19 @@ fn parse_entity(entry: &RequestedEntry) -> Result<QuotaEntity, ApiError> {
         if field.is_some() {
             return invalid_request(format!("Invalid client quota entity, duplicate entity entry {kind}"));
         }
+
         // No name means the default; an empty name is invalid.
         *field = match part.entity_name.as_deref() {
             Some("") => return invalid_request(format!("Empty {kind} not supported")),
             name => Some(name.unwrap_or_default().to_owned()),
         };
     }
+
     match &mut entity {
         QuotaEntity { user: None, client_id: None, ip: None } => invalid_request("Invalid empty client quota entity"),
         QuotaEntity { ip: None, .. } => Ok(entity),
         QuotaEntity { user: None, client_id: None, ip: Some(ip) } => {
+            // An address is stored in its canonical form, so that each spelling names the same entity.
             if !ip.is_empty() {
                 let Ok(address) = ip.parse::<IpAddr>() else {
                     return invalid_request(format!("{ip} is not a valid IP or resolvable host."));
@@ -120,15 +130,18 @@ fn quota_records(quotas: &QuotaImage, entity: &QuotaEntity, ops: &[OpData]) -> R
             ));
         }
     }
+
     let changed = requested.into_iter().filter(|(key, value)| quotas.get(entity, *key) != *value);
     Ok(changed.map(|(key, value)| MetadataRecord::ClientQuota { entity: entity.clone(), key, value }).collect())
 }
 
+/// A quota's limit from its value in a request. It has to be positive, and for some quotas an integer up to a maximum.
 fn parse_limit(key: QuotaType, value: f64) -> Result<QuotaLimit, ApiError> {
     let name = key.name();
     let Some(limit) = QuotaLimit::from_wire(value) else {
         return invalid_request(format!("Quota {name} must be greater than 0"));
     };
+
     match key.integer_max() {
         Some(max) if limit > QuotaLimit::from_integer(max) => {
             invalid_request(format!("Proposed value for {name} is too large."))

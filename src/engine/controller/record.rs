@@ -133,6 +133,7 @@ pub fn decode(bytes: &[u8]) -> Result<MetadataRecord, MetadataDecodeError> {
     if !is_change && !bytes.starts_with(PARTITION_PREFIX) {
         return Ok(serde_json::from_slice(bytes)?);
     }
+
     // With a known type, the JSON is parsed only once.
     let PartitionRecordFields { topic, partition, state } = serde_json::from_slice(bytes)?;
     Ok(match is_change {

@@ -13,18 +13,38 @@ const INTERVALS: u64 = 5;
 /// Kafka's default for the sessions of consumer, share and Streams groups.
 pub(crate) const KAFKA_GROUP_SESSION_MS: u64 = 45_000;
 
-/// An interval, the timeout that has to be longer, and what happens otherwise. `None`: Kafka does not compare them.
-const PAIRS: [(&str, &str, Option<&str>); 9] = [
-    ("broker.heartbeat.interval.ms", "broker.session.timeout.ms", Some("a healthy broker would be fenced")),
-    ("group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms", Some(MEMBER_EXPIRES)),
-    ("group.share.heartbeat.interval.ms", "group.share.session.timeout.ms", Some(MEMBER_EXPIRES)),
-    ("group.streams.heartbeat.interval.ms", "group.streams.session.timeout.ms", Some(MEMBER_EXPIRES)),
-    ("replica.fetch.wait.max.ms", "replica.lag.time.max.ms", None),
-    ("replica.fetch.wait.max.ms", "replica.socket.timeout.ms", None),
-    ("replica.fetch.backoff.ms", "replica.lag.time.max.ms", None),
-    ("controller.quorum.fetch.wait.max.ms", "controller.quorum.fetch.timeout.ms", None),
-    ("controller.quorum.fetch.wait.max.ms", "controller.quorum.request.timeout.ms", None),
+/// An interval, and the timeout that has to be longer.
+struct TimeoutPair {
+    interval: &'static str,
+    timeout: &'static str,
+    /// What happens otherwise; `None` if Kafka does not compare them.
+    consequence: Option<&'static str>,
+}
+
+impl TimeoutPair {
+    /// A pair that is refused if the interval is not shorter.
+    const fn enforced(interval: &'static str, timeout: &'static str, consequence: &'static str) -> TimeoutPair {
+        TimeoutPair { interval, timeout, consequence: Some(consequence) }
+    }
+
+    /// A pair that is adapted, but never refused.
+    const fn adapted(interval: &'static str, timeout: &'static str) -> TimeoutPair {
+        TimeoutPair { interval, timeout, consequence: None }
+    }
+}
+
+const PAIRS: [TimeoutPair; 9] = [
+    TimeoutPair::enforced("broker.heartbeat.interval.ms", "broker.session.timeout.ms", BROKER_FENCED),
+    TimeoutPair::enforced("group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms", MEMBER_EXPIRES),
+    TimeoutPair::enforced("group.share.heartbeat.interval.ms", "group.share.session.timeout.ms", MEMBER_EXPIRES),
+    TimeoutPair::enforced("group.streams.heartbeat.interval.ms", "group.streams.session.timeout.ms", MEMBER_EXPIRES),
+    TimeoutPair::adapted("replica.fetch.wait.max.ms", "replica.lag.time.max.ms"),
+    TimeoutPair::adapted("replica.fetch.wait.max.ms", "replica.socket.timeout.ms"),
+    TimeoutPair::adapted("replica.fetch.backoff.ms", "replica.lag.time.max.ms"),
+    TimeoutPair::adapted("controller.quorum.fetch.wait.max.ms", "controller.quorum.fetch.timeout.ms"),
+    TimeoutPair::adapted("controller.quorum.fetch.wait.max.ms", "controller.quorum.request.timeout.ms"),
 ];
+const BROKER_FENCED: &str = "a healthy broker would be fenced";
 const MEMBER_EXPIRES: &str = "a healthy member would be removed from its group";
 
 /// The timeout for an interval that the user has set, from the timeout's default here and in Kafka, in milliseconds.
@@ -40,20 +60,11 @@ pub(crate) fn timeout_for_interval(interval_ms: u64, default_ms: u64, kafka_defa
 /// # Errors
 /// If an interval is not shorter than its timeout all the same. Kafka refuses that too.
 pub fn align_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool) -> Result<(), StaticConfigError> {
-    let mut moved_by_bounds = Vec::new();
-    for kind in ["consumer", "share", "streams"] {
-        for what in ["heartbeat.interval.ms", "session.timeout.ms"] {
-            let [name, min, max] = ["", "min.", "max."].map(|bound| format!("group.{kind}.{bound}{what}"));
-            let value = get_number(config, &name);
-            let within = value.min(get_number(config, &max)).max(get_number(config, &min));
-            if within != value && !is_set(&name) {
-                set_number(config, &name, within);
-                moved_by_bounds.push(name);
-            }
-        }
-    }
+    let moved_by_bounds = clamp_group_timeouts(config, &is_set);
+
     let kafka = ClusterConfig::for_timing(Timing::Kafka, "", 1);
-    for (interval, timeout, consequence) in PAIRS {
+    for TimeoutPair { interval, timeout, consequence } in PAIRS {
+        // If only one of the two is set, the other one follows it.
         let interval_ms = get_number(config, interval);
         let timeout_ms = get_number(config, timeout);
         let is_interval_set = is_set(interval) || moved_by_bounds.iter().any(|name| name == interval);
@@ -66,6 +77,7 @@ pub fn align_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool)
             }
             _ => {}
         }
+
         let interval_ms = get_number(config, interval);
         let timeout_ms = get_number(config, timeout);
         if let Some(consequence) = consequence.filter(|_| interval_ms >= timeout_ms) {
@@ -75,6 +87,27 @@ pub fn align_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool)
         }
     }
     Ok(())
+}
+
+/// Moves the heartbeat intervals and session timeouts of groups that are not set into their bounds. Returns the names of
+/// those that it has moved.
+fn clamp_group_timeouts(config: &mut ClusterConfig, is_set: impl Fn(&str) -> bool) -> Vec<String> {
+    let mut moved = Vec::new();
+    for kind in ["consumer", "share", "streams"] {
+        for setting in ["heartbeat.interval.ms", "session.timeout.ms"] {
+            let name = format!("group.{kind}.{setting}");
+            let value_ms = get_number(config, &name);
+            let max_ms = get_number(config, &format!("group.{kind}.max.{setting}"));
+            let min_ms = get_number(config, &format!("group.{kind}.min.{setting}"));
+
+            let clamped_ms = value_ms.min(max_ms).max(min_ms);
+            if clamped_ms != value_ms && !is_set(&name) {
+                set_number(config, &name, clamped_ms);
+                moved.push(name);
+            }
+        }
+    }
+    moved
 }
 
 #[cfg(test)]
@@ -100,7 +133,7 @@ mod tests {
     #[test]
     fn kafkas_default_of_each_interval_fits_three_times_into_its_timeout() {
         let kafka = ClusterConfig::for_timing(Timing::Kafka, "", 3);
-        for (interval, timeout, _) in PAIRS {
+        for TimeoutPair { interval, timeout, .. } in PAIRS {
             let interval_ms = get_number(&kafka, interval);
             let config = aligned(Timing::Lab, &[(interval, interval_ms)]).expect(interval);
             assert!(get_number(&config, interval) == interval_ms && get_number(&config, timeout) >= 3 * interval_ms);

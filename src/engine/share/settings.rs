@@ -49,10 +49,9 @@ pub(crate) fn share_group_config(image: &MetadataImage, cluster: &ClusterConfig,
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let text = |name: &str| own.and_then(|own| own.get(name)).map(|value| value.trim());
     let number = |name: &str, default: u64| text(name).and_then(|value| value.parse().ok()).unwrap_or(default);
-    let timeouts = GroupHeartbeatTimeouts::resolve(
-        [HEARTBEAT_INTERVAL_CONFIG, SESSION_TIMEOUT_CONFIG].map(|name| text(name)?.parse().ok()),
-        [cluster.share.heartbeat_interval_ms, cluster.share.session_timeout_ms],
-    );
+    let own_ms = |name: &str| text(name)?.parse().ok();
+    let timeouts = GroupHeartbeatTimeouts::share_defaults(cluster)
+        .with_overrides(own_ms(HEARTBEAT_INTERVAL_CONFIG), own_ms(SESSION_TIMEOUT_CONFIG));
     ShareGroupConfig {
         heartbeat_interval_ms: timeouts.heartbeat_interval_ms,
         session_timeout_ms: timeouts.session_timeout_ms,

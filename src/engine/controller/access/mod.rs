@@ -5,6 +5,7 @@ use crate::access::filter::AclBindingFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential};
 use crate::api::{ControllerAdminRequestHandler, ToErrorResponse};
 use crate::controller::admin_context::ControllerAdminDecisionContext;
+use crate::controller::alter_configs::ApiError;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
@@ -25,9 +26,6 @@ use kafkarium_protocol::sasl::{ITERATIONS_MIN, SaslMechanism};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) mod tokens;
-
-/// Why a part of a request was refused.
-type ApiError = (ErrorCode, String);
 
 const NO_AUTHORIZER: &str = "No Authorizer is configured.";
 
@@ -51,26 +49,37 @@ impl ControllerAdminRequestHandler for CreateAclsRequest {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
             return build_create_acls_response(self.creations.iter().map(|_| disabled()));
         }
-        // An ACL that exists or is repeated in the request counts as created.
-        let mut new = BTreeSet::new();
-        build_create_acls_response(self.creations.iter().map(|creation| {
-            let acl = parse_acl(creation)?;
-            if !context.draft.image.access.acls.contains(&acl) && new.insert(acl.clone()) {
+
+        let mut created = BTreeSet::new();
+        let mut results = Vec::with_capacity(self.creations.len());
+        for creation in &self.creations {
+            let acl = match parse_acl(creation) {
+                Ok(acl) => acl,
+                Err(error) => {
+                    results.push(Err(error));
+                    continue;
+                }
+            };
+
+            // An ACL that exists or is repeated in the request counts as created.
+            if !context.draft.image.access.acls.contains(&acl) && created.insert(acl.clone()) {
                 context.draft.push_record(MetadataRecord::AccessControlEntry { acl });
             }
-            Ok(())
-        }))
+            results.push(Ok(()));
+        }
+
+        build_create_acls_response(results.into_iter())
     }
 }
 
 fn build_create_acls_response(results: impl Iterator<Item = Result<(), ApiError>>) -> Response {
-    let result = |result: Result<(), ApiError>| match result {
+    let to_wire = |result: Result<(), ApiError>| match result {
         Ok(()) => AclCreationResult::default(),
         Err((error, message)) => {
             AclCreationResult::default().with_error_code(error.code()).with_error_message(Some(to_str_bytes(message)))
         }
     };
-    CreateAclsResponse::default().with_results(results.map(result).collect()).into()
+    CreateAclsResponse::default().with_results(results.map(to_wire).collect()).into()
 }
 
 /// The ACL that a client requests.
@@ -85,6 +94,7 @@ fn parse_acl(creation: &AclCreation) -> Result<Acl, ApiError> {
     if name.is_empty() {
         return invalid_request("Invalid empty resource name");
     }
+
     let Some(pattern) = PatternType::from_code(creation.resource_pattern_type) else {
         return invalid_request(format!("Invalid patternType {}", creation.resource_pattern_type));
     };
@@ -94,11 +104,13 @@ fn parse_acl(creation: &AclCreation) -> Result<Acl, ApiError> {
     let Some(permission) = Permission::from_code(creation.permission_type) else {
         return invalid_request(format!("Invalid permissionType {}", creation.permission_type));
     };
+
     let principal = creation.principal.as_str();
     if !principal.contains(':') {
         let message = "expected a string in format principalType:principalName but got";
         return invalid_request(format!("Could not parse principal from `{principal}`: {message} {principal}"));
     }
+
     let name = name.to_owned();
     let principal = principal.to_owned();
     let host = creation.host.to_string();
@@ -118,18 +130,24 @@ impl ControllerAdminRequestHandler for DeleteAclsRequest {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
             return build_delete_acls_response(self.filters.iter().map(|_| disabled()));
         }
+
+        // Several filters can match the same ACL. Each of them reports it, but it is removed once.
         let mut removed = BTreeSet::new();
-        let results = self.filters.iter().map(|requested| {
+        let mut results = Vec::with_capacity(self.filters.len());
+        for requested in &self.filters {
             let Some(filter) = AclBindingFilter::from_delete_filter(requested) else {
-                return invalid_request("Unknown patternFilter.");
+                results.push(invalid_request("Unknown patternFilter."));
+                continue;
             };
-            let found: Vec<&Acl> = image.access.acls.iter().filter(|acl| filter.matches(acl)).collect();
-            removed.extend(found.iter().copied().cloned());
-            Ok(found)
-        });
-        let response = build_delete_acls_response(results);
-        removed.into_iter().for_each(|acl| context.draft.push_record(MetadataRecord::RemoveAccessControlEntry { acl }));
-        response
+            let matching: Vec<&Acl> = image.access.acls.iter().filter(|acl| filter.matches(acl)).collect();
+            removed.extend(matching.iter().copied().cloned());
+            results.push(Ok(matching));
+        }
+
+        for acl in removed {
+            context.draft.push_record(MetadataRecord::RemoveAccessControlEntry { acl });
+        }
+        build_delete_acls_response(results.into_iter())
     }
 }
 
@@ -145,7 +163,8 @@ fn build_delete_acls_response<'a>(results: impl Iterator<Item = Result<Vec<&'a A
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code())
     };
-    let result = |result: Result<Vec<&Acl>, ApiError>| match result {
+
+    let to_wire = |result: Result<Vec<&Acl>, ApiError>| match result {
         Ok(found) => {
             let matching = found.into_iter().map(matching_acl).collect();
             DeleteAclsFilterResult::default().with_error_message(None).with_matching_acls(matching)
@@ -154,51 +173,58 @@ fn build_delete_acls_response<'a>(results: impl Iterator<Item = Result<Vec<&'a A
             .with_error_code(error.code())
             .with_error_message(Some(to_str_bytes(message))),
     };
-    DeleteAclsResponse::default().with_filter_results(results.map(result).collect()).into()
+
+    DeleteAclsResponse::default().with_filter_results(results.map(to_wire).collect()).into()
 }
 
 impl ToErrorResponse for AlterUserScramCredentialsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        let users = self
-            .deletions
-            .iter()
-            .map(|one| one.name.as_str())
-            .chain(self.upsertions.iter().map(|one| one.name.as_str()));
-        let users: BTreeSet<&str> = users.collect();
-        build_alter_credentials_response(users.into_iter().map(|user| (user, Err((error, error.name().to_owned())))))
+        let deleted_users = self.deletions.iter().map(|deletion| deletion.name.as_str());
+        let upserted_users = self.upsertions.iter().map(|upsertion| upsertion.name.as_str());
+        let users: BTreeSet<&str> = deleted_users.chain(upserted_users).collect();
+
+        let results = users.into_iter().map(|user| credential_result(user, Err((error, error.name().to_owned()))));
+        AlterUserScramCredentialsResponse::default().with_results(results.collect()).into()
     }
 }
 
 impl ControllerAdminRequestHandler for AlterUserScramCredentialsRequest {
     /// A request can change a user only once, whatever the mechanism.
     fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
-        let mut results: BTreeMap<&str, Result<MetadataRecord, ApiError>> = BTreeMap::new();
-        let deletions = self
-            .deletions
-            .iter()
-            .map(|one| (one.name.as_str(), build_credential_deletion(context.draft, &one.name, one.mechanism)));
-        let upsertions = self.upsertions.iter().map(|one| (one.name.as_str(), build_credential_upsertion(one)));
-        for (user, result) in deletions.chain(upsertions) {
-            let is_new = !results.contains_key(user);
-            let twice = "A user credential cannot be altered twice in the same request";
-            results.insert(user, if is_new { result } else { Err((ErrorCode::DuplicateResource, twice.to_owned())) });
+        let mut changes: BTreeMap<&str, Result<MetadataRecord, ApiError>> = BTreeMap::new();
+        let mut add_change = |user, change| {
+            let message = "A user credential cannot be altered twice in the same request";
+            let is_repeated = changes.contains_key(user);
+            changes.insert(
+                user,
+                if is_repeated { Err((ErrorCode::DuplicateResource, message.to_owned())) } else { change },
+            );
+        };
+        for deletion in &self.deletions {
+            add_change(
+                deletion.name.as_str(),
+                build_credential_deletion(context.draft, &deletion.name, deletion.mechanism),
+            );
         }
-        build_alter_credentials_response(
-            results.into_iter().map(|(user, result)| (user, result.map(|record| context.draft.push_record(record)))),
-        )
+        for upsertion in &self.upsertions {
+            add_change(upsertion.name.as_str(), build_credential_upsertion(upsertion));
+        }
+
+        let mut results = Vec::with_capacity(changes.len());
+        for (user, change) in changes {
+            let outcome = change.map(|record| context.draft.push_record(record));
+            results.push(credential_result(user, outcome));
+        }
+        AlterUserScramCredentialsResponse::default().with_results(results).into()
     }
 }
 
-fn build_alter_credentials_response<'a>(results: impl Iterator<Item = (&'a str, Result<(), ApiError>)>) -> Response {
-    let result = |(user, result): (&str, Result<(), ApiError>)| {
-        let (error, message) = match result {
-            Ok(()) => (ErrorCode::None, None),
-            Err((error, message)) => (error, Some(to_str_bytes(message))),
-        };
-        let result = AlterUserScramCredentialsResult::default().with_user(to_str_bytes(user));
-        result.with_error_code(error.code()).with_error_message(message)
-    };
-    AlterUserScramCredentialsResponse::default().with_results(results.map(result).collect()).into()
+fn credential_result(user: &str, outcome: Result<(), ApiError>) -> AlterUserScramCredentialsResult {
+    let result = AlterUserScramCredentialsResult::default().with_user(to_str_bytes(user));
+    match outcome {
+        Ok(()) => result.with_error_code(ErrorCode::None.code()).with_error_message(None),
+        Err((error, message)) => result.with_error_code(error.code()).with_error_message(Some(to_str_bytes(message))),
+    }
 }
 
 fn validate_user_and_mechanism(user: &str, mechanism: i8) -> Result<SaslMechanism, ApiError> {
@@ -224,15 +250,15 @@ fn build_credential_deletion(
 fn build_credential_upsertion(upsertion: &ScramCredentialUpsertion) -> Result<MetadataRecord, ApiError> {
     let mechanism = validate_user_and_mechanism(&upsertion.name, upsertion.mechanism)?;
     let hash = mechanism.scram_hash().expect("credentials are kept for SCRAM alone");
+
     let iterations = u32::try_from(upsertion.iterations).unwrap_or(0);
-    let message = match iterations {
-        ..ITERATIONS_MIN => Some("Too few iterations"),
-        ITERATIONS_MIN..=ITERATIONS_MAX => None,
-        _ => Some("Too many iterations"),
-    };
-    if let Some(message) = message {
-        return Err((ErrorCode::UnacceptableCredential, message.to_owned()));
+    if iterations < ITERATIONS_MIN {
+        return Err((ErrorCode::UnacceptableCredential, "Too few iterations".to_owned()));
     }
+    if iterations > ITERATIONS_MAX {
+        return Err((ErrorCode::UnacceptableCredential, "Too many iterations".to_owned()));
+    }
+
     let credential =
         ScramCredential::from_salted_password(hash, &upsertion.salted_password, &upsertion.salt, iterations);
     Ok(MetadataRecord::UserScramCredential { user: upsertion.name.to_string(), mechanism, credential })

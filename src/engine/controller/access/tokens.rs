@@ -11,6 +11,7 @@ use crate::controller::admin_context::ControllerAdminDecisionContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use bytes::Bytes;
+use kafka_protocol::messages::create_delegation_token_request::CreatableRenewers;
 use kafka_protocol::messages::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, ExpireDelegationTokenRequest,
     ExpireDelegationTokenResponse, RenewDelegationTokenRequest, RenewDelegationTokenResponse,
@@ -40,20 +41,21 @@ fn build_create_response(
     owner: &str,
     requester: &str,
 ) -> CreateDelegationTokenResponse {
-    let (kind, name) = split_principal(owner);
-    let (requester_kind, requester_name) = split_principal(requester);
+    let (owner_type, owner_name) = split_principal(owner);
     let response = CreateDelegationTokenResponse::default()
         .with_error_code(error.code())
-        .with_principal_type(to_str_bytes(kind))
-        .with_principal_name(to_str_bytes(name))
+        .with_principal_type(to_str_bytes(owner_type))
+        .with_principal_name(to_str_bytes(owner_name))
         .with_issue_timestamp_ms(ERROR_TIMESTAMP)
         .with_expiry_timestamp_ms(ERROR_TIMESTAMP)
         .with_max_timestamp_ms(ERROR_TIMESTAMP);
     if version < REQUESTER_FROM {
         return response;
     }
+
+    let (requester_type, requester_name) = split_principal(requester);
     response
-        .with_token_requester_principal_type(to_str_bytes(requester_kind))
+        .with_token_requester_principal_type(to_str_bytes(requester_type))
         .with_token_requester_principal_name(to_str_bytes(requester_name))
 }
 
@@ -73,24 +75,26 @@ impl ControllerAdminRequestHandler for CreateDelegationTokenRequest {
         let Some(key) = &config.clients.tokens.key else {
             return self.error_response(context.version, ErrorCode::DelegationTokenAuthDisabled);
         };
+
+        // The token expires after one renewal period. Renewals can extend it up to `max_ms`.
         let now_ms = context.wall_ms;
-        let requester = context.principal.to_owned();
-        let longest_ms = i64::try_from(config.clients.tokens.max_lifetime_ms).unwrap_or(i64::MAX);
-        let lifetime_ms = if self.max_lifetime_ms > 0 { longest_ms.min(self.max_lifetime_ms) } else { longest_ms };
+        let lifetime_ms = limit_period_ms(self.max_lifetime_ms, config.clients.tokens.max_lifetime_ms);
         let max_ms = now_ms.saturating_add(lifetime_ms);
-        let renewed_ms = i64::try_from(config.clients.tokens.expiry_time_ms).unwrap_or(i64::MAX);
-        let renewer = |one: &kafka_protocol::messages::create_delegation_token_request::CreatableRenewers| {
-            format!("{}:{}", one.principal_type, one.principal_name)
-        };
+        let renewal_period_ms = i64::try_from(config.clients.tokens.expiry_time_ms).unwrap_or(i64::MAX);
+
+        let requester = context.principal.to_owned();
+        let principal_of =
+            |renewer: &CreatableRenewers| format!("{}:{}", renewer.principal_type, renewer.principal_name);
         let token = DelegationToken {
             id: config.clients.random_key.generate_uuid(context.rng).to_string(),
             owner: token_owner(self, &requester),
             requester,
-            renewers: self.renewers.iter().map(renewer).collect(),
+            renewers: self.renewers.iter().map(principal_of).collect(),
             issued_ms: now_ms,
-            expires_ms: max_ms.min(now_ms.saturating_add(renewed_ms)),
+            expires_ms: max_ms.min(now_ms.saturating_add(renewal_period_ms)),
             max_ms,
         };
+
         let response = build_create_response(context.version, ErrorCode::None, &token.owner, &token.requester)
             .with_issue_timestamp_ms(token.issued_ms)
             .with_expiry_timestamp_ms(token.expires_ms)
@@ -100,6 +104,12 @@ impl ControllerAdminRequestHandler for CreateDelegationTokenRequest {
         context.draft.push_record(MetadataRecord::DelegationToken { token });
         response.into()
     }
+}
+
+/// The period that a client gets: the requested one, up to the configured limit. 0 or less requests the limit.
+fn limit_period_ms(requested_ms: i64, limit_ms: u64) -> i64 {
+    let limit_ms = i64::try_from(limit_ms).unwrap_or(i64::MAX);
+    if requested_ms > 0 { limit_ms.min(requested_ms) } else { limit_ms }
 }
 
 /// The token with this HMAC.
@@ -112,6 +122,13 @@ fn find_token(context: &ControllerAdminDecisionContext, hmac: &[u8]) -> Result<D
 
 fn check_owner_or_renewer(context: &ControllerAdminDecisionContext, token: &DelegationToken) -> Result<(), ErrorCode> {
     if token.is_owner_or_renewer(context.principal) { Ok(()) } else { Err(ErrorCode::DelegationTokenOwnerMismatch) }
+}
+
+/// Lets a token expire `period_ms` from now, but not after its maximum lifetime. Returns the new expiry time.
+fn set_token_expiry(context: &mut ControllerAdminDecisionContext, token: DelegationToken, period_ms: i64) -> i64 {
+    let expires_ms = token.max_ms.min(context.wall_ms.saturating_add(period_ms));
+    context.draft.push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
+    expires_ms
 }
 
 fn build_renew_response(result: Result<i64, ErrorCode>) -> Response {
@@ -132,22 +149,23 @@ impl ControllerAdminRequestHandler for RenewDelegationTokenRequest {
     }
 
     fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
-        let mut renew = || {
-            let token = find_token(context, &self.hmac)?;
-            if token.is_expired(context.wall_ms) {
-                return Err(ErrorCode::DelegationTokenExpired);
-            }
-            check_owner_or_renewer(context, &token)?;
-            let default_ms = i64::try_from(context.draft.config.clients.tokens.expiry_time_ms).unwrap_or(i64::MAX);
-            let for_ms = if self.renew_period_ms > 0 { default_ms.min(self.renew_period_ms) } else { default_ms };
-            let expires_ms = token.max_ms.min(context.wall_ms.saturating_add(for_ms));
-            context
-                .draft
-                .push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
-            Ok(expires_ms)
-        };
-        build_renew_response(renew())
+        build_renew_response(renew_token(context, self))
     }
+}
+
+/// Extends a token that has not expired. Returns its new expiry time.
+fn renew_token(
+    context: &mut ControllerAdminDecisionContext,
+    request: &RenewDelegationTokenRequest,
+) -> Result<i64, ErrorCode> {
+    let token = find_token(context, &request.hmac)?;
+    if token.is_expired(context.wall_ms) {
+        return Err(ErrorCode::DelegationTokenExpired);
+    }
+    check_owner_or_renewer(context, &token)?;
+
+    let period_ms = limit_period_ms(request.renew_period_ms, context.draft.config.clients.tokens.expiry_time_ms);
+    Ok(set_token_expiry(context, token, period_ms))
 }
 
 fn build_expire_response(result: Result<i64, ErrorCode>) -> Response {
@@ -168,34 +186,38 @@ impl ControllerAdminRequestHandler for ExpireDelegationTokenRequest {
     }
 
     fn decide_response(&self, context: &mut ControllerAdminDecisionContext) -> Response {
-        let mut expire = || {
-            let token = find_token(context, &self.hmac)?;
-            check_owner_or_renewer(context, &token)?;
-            if self.expiry_time_period_ms < 0 {
-                context.draft.push_record(MetadataRecord::RemoveDelegationToken { id: token.id });
-                return Ok(context.wall_ms);
-            }
-            if token.is_expired(context.wall_ms) {
-                return Err(ErrorCode::DelegationTokenExpired);
-            }
-            let expires_ms = token.max_ms.min(context.wall_ms.saturating_add(self.expiry_time_period_ms));
-            context
-                .draft
-                .push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
-            Ok(expires_ms)
-        };
-        build_expire_response(expire())
+        build_expire_response(expire_token(context, self))
     }
+}
+
+/// Sets when a token expires, and returns that time. A negative period removes the token at once.
+fn expire_token(
+    context: &mut ControllerAdminDecisionContext,
+    request: &ExpireDelegationTokenRequest,
+) -> Result<i64, ErrorCode> {
+    let token = find_token(context, &request.hmac)?;
+    check_owner_or_renewer(context, &token)?;
+
+    if request.expiry_time_period_ms < 0 {
+        context.draft.push_record(MetadataRecord::RemoveDelegationToken { id: token.id });
+        return Ok(context.wall_ms);
+    }
+
+    if token.is_expired(context.wall_ms) {
+        return Err(ErrorCode::DelegationTokenExpired);
+    }
+    Ok(set_token_expiry(context, token, request.expiry_time_period_ms))
 }
 
 /// Removes the expired tokens (`sweepExpiredDelegationTokens`).
 pub(in crate::controller) fn remove_expired_tokens(draft: &mut ControllerDecisionBuilder, now_ms: i64) {
-    let tokens = draft.image.access.tokens.values();
-    let ids: Vec<String> = tokens.filter(|token| token.is_expired(now_ms)).map(|token| token.id.clone()).collect();
-    ids.into_iter().for_each(|id| draft.push_record(MetadataRecord::RemoveDelegationToken { id }));
+    let image = draft.image;
+    for token in image.access.tokens.values().filter(|token| token.is_expired(now_ms)) {
+        draft.push_record(MetadataRecord::RemoveDelegationToken { id: token.id.clone() });
+    }
 }
 
-/// Checks a request for a new token on the broker.
+/// Checks a request for a new token on the broker. Returns the response if the request is refused.
 fn validate_create_token(
     view: &BrokerMetadataContext,
     caller: &RequestContext,
@@ -209,15 +231,16 @@ fn validate_create_token(
             return Some(build_create_response(version, error, &token_owner(request, requester), requester).into());
         }
     };
+
     let owner = token_owner(request, &client.principal);
     let is_for_another = owner != client.principal;
-    let may = |authorizer: Authorizer| authorizer.allows(Operation::CreateTokens, ResourceType::User, &owner);
-    let refused = if is_for_another && !authorizer_for(view, caller).is_none_or(may) {
+    let may_create = |authorizer: Authorizer| authorizer.allows(Operation::CreateTokens, ResourceType::User, &owner);
+    let error = if is_for_another && !authorizer_for(view, caller).is_none_or(may_create) {
         ErrorCode::DelegationTokenAuthorizationFailed
     } else if request.renewers.iter().any(|renewer| renewer.principal_type.as_str() != USER_TYPE) {
         ErrorCode::InvalidPrincipalType
     } else {
         return None;
     };
-    Some(build_create_response(version, refused, &owner, &client.principal).into())
+    Some(build_create_response(version, error, &owner, &client.principal).into())
 }

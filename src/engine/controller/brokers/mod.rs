@@ -12,7 +12,7 @@
 use crate::controller::damaged;
 use crate::controller::decision_builder::{BulkPartitionChangeCause, ControllerDecisionBuilder, LeaderAndIsrSweep};
 use crate::controller::image::{BrokerImage, MetadataImage};
-use crate::controller::leaders::{self};
+use crate::controller::leaders;
 use crate::controller::record::MetadataRecord;
 use crate::observe::{EventKind, FencingReason};
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
@@ -30,11 +30,15 @@ use std::collections::BTreeMap;
 /// together, so that each partition changes once and not once per broker.
 const RESTART_GRACE_DIVISOR: u64 = 12;
 
+/// The metadata offset of a broker that has sent no heartbeat to this controller yet.
+const UNKNOWN_METADATA_OFFSET: i64 = -1;
+
 /// What the controller knows of a broker from its requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct BrokerHeartbeatSession {
     expires_at: Instant,
     is_fenced: bool,
+    /// The last offset of the metadata log that it has applied.
     metadata_offset: i64,
     /// In controlled shutdown: the other brokers must apply the log up to here first.
     shutdown_offset: Option<i64>,
@@ -63,7 +67,7 @@ impl BrokerHeartbeatSessions {
     pub(crate) fn from_image(image: &MetadataImage, now: Instant, timeout_ms: u64) -> BrokerHeartbeatSessions {
         let mut sessions = BrokerHeartbeatSessions { timeout_ms, by_broker: BTreeMap::new(), restart_grace_until: now };
         for (broker, registration) in &image.brokers {
-            sessions.renew(*broker, now, -1).is_fenced = registration.fenced;
+            sessions.renew(*broker, now, UNKNOWN_METADATA_OFFSET).is_fenced = registration.fenced;
         }
         sessions
     }
@@ -86,6 +90,7 @@ impl BrokerHeartbeatSessions {
         }
     }
 
+    /// Gives a broker's session a full timeout from now. A broker without a session gets one, as a fenced broker.
     fn renew(&mut self, broker: BrokerId, now: Instant, metadata_offset: i64) -> &mut BrokerHeartbeatSession {
         let expires_at = now.plus_millis(self.timeout_ms);
         let fresh = BrokerHeartbeatSession {
@@ -95,6 +100,7 @@ impl BrokerHeartbeatSessions {
             shutdown_offset: None,
             restart: None,
         };
+
         let session = self.by_broker.entry(broker).or_insert(fresh);
         session.expires_at = expires_at;
         session.metadata_offset = metadata_offset;
@@ -102,19 +108,23 @@ impl BrokerHeartbeatSessions {
         session
     }
 
-    /// A fenced broker has no session, so another process can register.
+    /// Whether a broker is unfenced and its session has not expired. Otherwise another process can register with its
+    /// id.
     fn is_alive(&self, broker: BrokerId, now: Instant) -> bool {
         self.by_broker.get(&broker).is_some_and(|session| !session.is_fenced && session.expires_at > now)
     }
 
     /// Shortens the session of a broker whose old process has ended.
     fn shorten_after_restart(&mut self, broker: BrokerId, now: Instant, restart: PreviousBrokerShutdown) {
+        // The first broker that returns starts the grace period, and those that follow share it.
         if self.restart_grace_until <= now {
             self.restart_grace_until = now.plus_millis(self.timeout_ms / RESTART_GRACE_DIVISOR);
         }
         if let Some(session) = self.by_broker.get_mut(&broker) {
             session.restart = Some(restart);
         }
+
+        // When every unfenced broker has returned, there is none left to wait for.
         let all_restarted = self.by_broker.values().all(|session| session.is_fenced || session.restart.is_some());
         let end = if all_restarted { now } else { self.restart_grace_until };
         for session in self.by_broker.values_mut().filter(|session| session.restart.is_some()) {
@@ -142,7 +152,10 @@ pub(super) fn check_broker_epoch(
     if registration.broker_epoch == broker_epoch { Ok(registration) } else { Err(ErrorCode::StaleBrokerEpoch) }
 }
 
-/// Registers a broker that has started.
+/// Registers a broker that has started. It starts fenced, after its previous registration has left all ISRs.
+///
+/// The response is DUPLICATE_BROKER_REGISTRATION while the previous session lasts, and OPERATION_NOT_ATTEMPTED while
+/// partitions remain to be changed.
 pub(super) fn register_broker(
     sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
@@ -152,13 +165,16 @@ pub(super) fn register_broker(
     let error_response = |error| RegisterBrokerResponse { error, broker_epoch: -1 };
     let broker = request.broker;
     let existing = draft.image.brokers.get(&broker);
+
     if let Some(existing) = existing {
         if existing.incarnation == request.incarnation {
             // It missed the response and repeats the request: nothing has changed.
-            sessions.renew(broker, now, -1).is_fenced = existing.fenced;
+            sessions.renew(broker, now, UNKNOWN_METADATA_OFFSET).is_fenced = existing.fenced;
             return RegisterBrokerResponse { error: ErrorCode::None, broker_epoch: existing.broker_epoch };
         }
+
         if sessions.is_alive(broker, now) {
+            // Two processes cannot use one log directory, so the old one has ended.
             if existing.directory == request.directory {
                 let is_clean = is_clean_restart(draft, existing, request);
                 sessions.shorten_after_restart(broker, now, PreviousBrokerShutdown { is_clean });
@@ -167,6 +183,7 @@ pub(super) fn register_broker(
             return error_response(ErrorCode::DuplicateBrokerRegistration);
         }
     }
+
     let mut others = draft.image.brokers.iter().filter(|(other, _)| **other != broker);
     if others.any(|(_, other)| other.directory == request.directory) {
         return error_response(ErrorCode::InvalidRegistration);
@@ -175,22 +192,26 @@ pub(super) fn register_broker(
         // Its old process has not left all ISRs yet.
         return error_response(ErrorCode::OperationNotAttempted);
     }
+
+    // The previous registration leaves the ISRs, and after an unclean shutdown the ELRs too.
     let is_wiped = existing.is_some_and(|existing| existing.directory != request.directory);
     let is_clean = !is_wiped && existing.is_some_and(|existing| is_clean_restart(draft, existing, request));
     damaged::on_broker_registered(draft, broker, &request.damage);
-    let kind = if is_clean {
+    let cause = if is_clean {
         BulkPartitionChangeCause::BrokerLeft(broker)
     } else {
         BulkPartitionChangeCause::UncleanRestart { broker, is_wiped }
     };
-    let is_unfenced = existing.is_some_and(|existing| !existing.fenced);
-    let has_left = LeaderAndIsrSweep::new(kind).run_before_registration(draft, is_unfenced);
-    if is_unfenced {
+    let was_unfenced = existing.is_some_and(|existing| !existing.fenced);
+    let has_left = LeaderAndIsrSweep::new(cause).run_before_registration(draft, was_unfenced);
+    if was_unfenced {
         draft.emit_event(EventKind::BrokerFenced { broker, reason: FencingReason::Restarted });
     }
     if !has_left {
         return error_response(ErrorCode::OperationNotAttempted);
     }
+
+    // A broker's epoch is the offset of its registration record.
     let broker_epoch = draft.next_offset();
     draft.push_record(MetadataRecord::RegisterBroker {
         broker,
@@ -203,7 +224,8 @@ pub(super) fn register_broker(
         is_controller: request.is_controller,
     });
     sessions.by_broker.remove(&broker);
-    sessions.renew(broker, now, -1);
+    sessions.renew(broker, now, UNKNOWN_METADATA_OFFSET);
+
     RegisterBrokerResponse { error: ErrorCode::None, broker_epoch }
 }
 
@@ -225,7 +247,7 @@ enum BrokerControlState {
     ShutdownNow,
 }
 
-/// A broker is alive, and can request another state.
+/// Renews a broker's session, and moves the broker towards the state that it requests: fenced, unfenced or shut down.
 pub(super) fn handle_heartbeat(
     sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
@@ -244,21 +266,24 @@ pub(super) fn handle_heartbeat(
         (false, true) => BrokerControlState::ControlledShutdown,
         (false, false) => BrokerControlState::Unfenced,
     };
+
     sessions.renew(broker, now, request.current_metadata_offset);
     let is_caught_up = request.current_metadata_offset >= registration.broker_epoch;
     let response = |is_fenced, should_shut_down| {
         let error = ErrorCode::None;
         BrokerHeartbeatResponse { error, is_caught_up, is_fenced, should_shut_down }
     };
+
     // A fenced broker that leaves will register again: this is a late heartbeat of its old process.
     if draft.is_being_fenced(broker) || (registration.fenced && draft.is_leaving_isrs(broker)) {
         return response(true, false);
     }
     damaged::on_damage_reported(draft, broker, &request.damaged);
+
     let next = next_broker_state(sessions, draft, current, request);
-    let mut is_done = true;
+    let mut is_transition_complete = true;
     if next != current {
-        is_done = apply_state_transition(draft, broker, registration, next);
+        is_transition_complete = apply_state_transition(draft, broker, registration, next);
     } else if next == BrokerControlState::ControlledShutdown
         && !draft.is_leaving_isrs(broker)
         && has_leaderships(draft, broker)
@@ -266,6 +291,9 @@ pub(super) fn handle_heartbeat(
         // The previous controller had not moved all leaderships.
         LeaderAndIsrSweep::new(BulkPartitionChangeCause::BrokerLeft(broker)).run_batch(draft);
     }
+
+    // Once the broker has handed over its partitions, the session keeps the offset of that moment. The other brokers
+    // have to apply the log up to there before it may stop.
     let has_handed_over = !draft.is_leaving_isrs(broker);
     let last_offset = draft.next_offset() - 1;
     let session = sessions.renew(broker, now, request.current_metadata_offset);
@@ -276,13 +304,16 @@ pub(super) fn handle_heartbeat(
         }
         _ => None,
     };
-    response(session.is_fenced, next == BrokerControlState::ShutdownNow && is_done)
+
+    let should_shut_down = next == BrokerControlState::ShutdownNow && is_transition_complete;
+    response(session.is_fenced, should_shut_down)
 }
 
 fn has_leaderships(draft: &ControllerDecisionBuilder, broker: BrokerId) -> bool {
     draft.image.partitions().any(|(_, _, state)| state.leader == Some(broker))
 }
 
+/// The state that a broker has after this heartbeat.
 fn next_broker_state(
     sessions: &BrokerHeartbeatSessions,
     draft: &ControllerDecisionBuilder,
@@ -291,6 +322,7 @@ fn next_broker_state(
 ) -> BrokerControlState {
     let is_leading = || draft.is_leaving_isrs(request.broker) || has_leaderships(draft, request.broker);
     let is_caught_up = request.current_metadata_offset >= request.broker_epoch;
+
     match current {
         BrokerControlState::Fenced if request.want_shut_down => BrokerControlState::ShutdownNow,
         BrokerControlState::Fenced if !request.want_fence && is_caught_up => BrokerControlState::Unfenced,
@@ -303,14 +335,15 @@ fn next_broker_state(
             let required_offset = sessions.by_broker.get(&request.broker).and_then(|session| session.shutdown_offset);
             // A new controller does not know the offset: the others have to reach the end of the log.
             let required_offset = required_offset.unwrap_or(draft.next_offset() - 1);
-            let have_passed = required_offset <= sessions.lowest_active_offset(draft, request.broker);
-            if !is_leading() && have_passed { BrokerControlState::ShutdownNow } else { current }
+            let others_have_applied = required_offset <= sessions.lowest_active_offset(draft, request.broker);
+            if !is_leading() && others_have_applied { BrokerControlState::ShutdownNow } else { current }
         }
         state => state,
     }
 }
 
-/// Returns whether the change is complete; if not, later steps continue it.
+/// Writes the records that put a broker into the state `next`, and changes its partitions accordingly. Returns whether
+/// that is complete; if not, later steps continue it.
 fn apply_state_transition(
     draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,
@@ -323,6 +356,7 @@ fn apply_state_transition(
         fenced,
         in_controlled_shutdown,
     };
+
     match next {
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow if registration.fenced => true,
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow => {
@@ -350,19 +384,27 @@ pub(super) fn fence_expired_brokers(
     now: Instant,
 ) {
     let image = draft.image;
-    let is_unfenced = |broker: &BrokerId| image.brokers.get(broker).is_some_and(|registration| !registration.fenced);
-    let is_expired = |session: &BrokerHeartbeatSession| session.expires_at <= now && !session.is_fenced;
-    let expired = sessions.by_broker.iter_mut().filter(|(id, session)| is_expired(session) && is_unfenced(id));
     let mut brokers = Vec::new();
     let mut unclean = Vec::new();
-    for (broker, session) in expired {
+    for (&broker, session) in &mut sessions.by_broker {
+        let is_expired = session.expires_at <= now && !session.is_fenced;
+        let is_unfenced = image.brokers.get(&broker).is_some_and(|registration| !registration.fenced);
+        if !is_expired || !is_unfenced {
+            continue;
+        }
+
         session.is_fenced = true;
         session.shutdown_offset = None;
-        brokers.push(*broker);
-        unclean.extend(session.restart.is_some_and(|restart| !restart.is_clean).then_some(*broker));
+        brokers.push(broker);
+        if session.restart.is_some_and(|restart| !restart.is_clean) {
+            unclean.push(broker);
+        }
+
         let reason = if session.restart.is_some() { FencingReason::Restarted } else { FencingReason::SessionExpired };
-        draft.emit_event(EventKind::BrokerFenced { broker: *broker, reason });
+        draft.emit_event(EventKind::BrokerFenced { broker, reason });
     }
+
+    // One sweep removes all of them, so that each partition changes only once.
     if !brokers.is_empty() {
         LeaderAndIsrSweep::with_fencing(BulkPartitionChangeCause::SessionsExpired { brokers, unclean })
             .run_batch(draft);
@@ -382,6 +424,7 @@ pub(super) fn unregister_broker(
             .with_error_code(ErrorCode::BrokerIdNotRegistered.code())
             .with_error_message(Some(StrBytes::from_string(message)));
     };
+
     if !registration.fenced {
         draft.emit_event(EventKind::BrokerFenced { broker, reason: FencingReason::Unregistered });
     }

@@ -16,23 +16,25 @@ use kafkarium_protocol::peer::DamagedReplicas;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The end offset of a damaged replica that has no known records.
+const NO_RECORDS: i64 = -1;
+
 /// A broker registers and reports all that its store has lost. It already counts as absent.
 pub(super) fn on_broker_registered(draft: &mut ControllerDecisionBuilder, broker: BrokerId, damage: &DamagedReplicas) {
     if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
+
     draft.set_broker_active(broker, false);
-    let everything = damage.everything.then_some(-1);
-    let found: Vec<(PartitionId, Option<i64>)> = draft
-        .image
-        .partitions()
-        .filter(|(_, _, state)| state.replicas.contains(&broker))
-        .map(|(id, _, state)| (id, damage.partitions.get(&id).copied().or(everything), state))
-        .filter(|(_, end_offset, state)| end_offset.is_some() || state.is_replica_damaged(broker))
-        .map(|(id, end_offset, _)| (id, end_offset))
-        .collect();
-    for (id, end_offset) in found {
-        set_replica_damage(draft, broker, id, end_offset, false);
+
+    // The report is complete, so a damaged replica that it does not name counts as undamaged again.
+    let unlisted_end_offset = damage.everything.then_some(NO_RECORDS);
+    let image = draft.image;
+    for (id, _, state) in image.partitions().filter(|(_, _, state)| state.replicas.contains(&broker)) {
+        let end_offset = damage.partitions.get(&id).copied().or(unlisted_end_offset);
+        if end_offset.is_some() || state.is_replica_damaged(broker) {
+            set_replica_damage(draft, broker, id, end_offset, false);
+        }
     }
 }
 
@@ -45,6 +47,7 @@ pub(super) fn on_damage_reported(
     if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
+
     for (id, end_offset) in damaged {
         // The broker repeats this until it has read the new state: the replica restarts only once.
         let reported = DamagedReplica { broker, end_offset: *end_offset };
@@ -55,7 +58,7 @@ pub(super) fn on_damage_reported(
     }
 }
 
-/// Marks a replica as damaged from an offset on, or as undamaged.
+/// Marks a replica as damaged from `end_offset` on, which removes it from ISR and ELR. `None` marks it as undamaged.
 fn set_replica_damage(
     draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,
@@ -65,6 +68,7 @@ fn set_replica_damage(
 ) {
     let Some(topic) = draft.image.topics.get(&id.topic) else { return };
     let rules = draft.election_rules(&topic.name);
+
     draft.change_partition(id, rules, |change| {
         change.damaged.retain(|damaged| damaged.broker != broker);
         if let Some(end_offset) = end_offset {
@@ -88,6 +92,8 @@ pub(super) fn leader_of_last_resort(
     if let Some(complete) = complete.find(|replica| replicas.contains(replica) && !is_damaged(replica)) {
         return Some(complete);
     }
+
+    // Among equally long logs, the lowest broker id wins.
     let candidates = damaged.iter().filter(|damaged| replicas.contains(&damaged.broker));
     let best = candidates.max_by_key(|damaged| (damaged.end_offset, Reverse(damaged.broker)))?;
     (best.end_offset >= 0 || replicas.iter().all(is_damaged)).then_some(best.broker)
@@ -102,10 +108,12 @@ pub(super) fn leader_after_total_loss(
     may_lead: &dyn Fn(BrokerId) -> bool,
 ) -> Option<BrokerId> {
     let has_nothing = |broker: BrokerId| damaged.iter().any(|lost| lost.broker == broker && lost.end_offset < 0);
-    let was_complete = complete.next().is_some_and(has_nothing) && complete.all(has_nothing);
-    if !was_complete || damaged.iter().any(|damaged| damaged.end_offset >= 0) {
+    let are_all_complete_lost = complete.next().is_some_and(has_nothing) && complete.all(has_nothing);
+    let has_damaged_with_records = damaged.iter().any(|damaged| damaged.end_offset >= 0);
+    if !are_all_complete_lost || has_damaged_with_records {
         return None;
     }
+
     replicas.iter().copied().find(|replica| !has_nothing(*replica) && may_lead(*replica))
 }
 
@@ -126,15 +134,18 @@ pub(super) fn recreate_orphan_topics(draft: &mut ControllerDecisionBuilder, brok
     for log in orphans.iter().filter(|log| !draft.image.topic_ids.contains_key(&log.topic)) {
         topics.entry(log.partition.topic).or_default().push(log);
     }
+
     let mut names = BTreeSet::new();
     for (id, logs) in topics {
         let name = logs[0].topic.clone();
         if draft.image.topics.contains_key(&id) || !names.insert(name.clone()) {
             continue;
         }
+
         draft.push_record(MetadataRecord::Topic { name: name.clone(), id });
         let partitions = i32::try_from(logs.len()).expect("a topic has few partitions");
         for log in logs {
+            // The broker is the leader of last resort, in an epoch above all those in its log.
             let state = PartitionState {
                 isr: Vec::new(),
                 last_known_elr: vec![broker],

@@ -4,6 +4,7 @@
 //! As in Kafka's KRaft controller, the balance considers every partition and ignores the percentage (`leader.imbalance.per.broker.percentage` can be
 //! read, but has no effect).
 
+use crate::controller::alter_configs::ApiError;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::partition_change::LeaderElectionType;
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
@@ -16,38 +17,44 @@ use kafkarium_protocol::ids::PartitionId;
 /// The most elections in one decision (`QuorumController.MAX_ELECTIONS_PER_IMBALANCE`).
 const MAX_ELECTIONS: usize = 1_000;
 
+const DEFAULT_UNCLEAN_ELECTION_INTERVAL_MS: u64 = 300_000;
+
+// The election types of ElectLeaders.
+const PREFERRED_ELECTION: i8 = 0;
+const UNCLEAN_ELECTION: i8 = 1;
+
 /// How often leaderless partitions are checked, in milliseconds (`unclean.leader.election.interval.ms`).
 pub(super) fn unclean_election_interval_ms(config: &ClusterConfig) -> u64 {
-    let set = config.properties.get("unclean.leader.election.interval.ms");
-    set.and_then(|value| value.parse().ok()).unwrap_or(300_000)
+    let configured = config.properties.get("unclean.leader.election.interval.ms");
+    configured.and_then(|value| value.parse().ok()).unwrap_or(DEFAULT_UNCLEAN_ELECTION_INTERVAL_MS)
 }
 
-/// ElectLeaders (key 43).
+/// ElectLeaders (key 43): for the requested partitions, or for all.
 pub(super) fn elect_leaders(
     draft: &mut ControllerDecisionBuilder,
     version: i16,
     request: &ElectLeadersRequest,
 ) -> ElectLeadersResponse {
     let election = match request.election_type {
-        0 => LeaderElectionType::Preferred,
-        1 => LeaderElectionType::Unclean,
+        PREFERRED_ELECTION => LeaderElectionType::Preferred,
+        UNCLEAN_ELECTION => LeaderElectionType::Unclean,
         _ => return unknown_type_response(version, request),
     };
-    let results = match &request.topic_partitions {
-        Some(requested) => {
-            let mut results = Vec::with_capacity(requested.len());
-            for topic in requested {
-                let partitions = topic.partitions.iter().map(|number| {
-                    let outcome = elect_partition_leader(draft, topic.topic.0.as_str(), *number, election);
-                    partition_result(*number, outcome)
-                });
-                let partitions = partitions.collect();
-                results.push(topic_result(topic.topic.clone(), partitions));
-            }
-            results
-        }
-        None => elect_all_partition_leaders(draft, election),
+
+    let Some(requested) = &request.topic_partitions else {
+        let results = elect_all_partition_leaders(draft, election);
+        return ElectLeadersResponse::default().with_replica_election_results(results);
     };
+
+    let mut results = Vec::with_capacity(requested.len());
+    for topic in requested {
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for number in &topic.partitions {
+            let outcome = elect_partition_leader(draft, topic.topic.0.as_str(), *number, election);
+            partitions.push(partition_result(*number, outcome));
+        }
+        results.push(topic_result(topic.topic.clone(), partitions));
+    }
     ElectLeadersResponse::default().with_replica_election_results(results)
 }
 
@@ -58,11 +65,12 @@ fn unknown_type_response(version: i16, request: &ElectLeadersRequest) -> ElectLe
     let outcome = || Err((error, format!("Unknown election type {}.", request.election_type)));
     let partitions = |numbers: &[i32]| numbers.iter().map(|number| partition_result(*number, outcome())).collect();
     let topics = requested.iter().map(|topic| topic_result(topic.topic.clone(), partitions(&topic.partitions)));
+
     let response = ElectLeadersResponse::default().with_replica_election_results(topics.collect());
     response.with_error_code(if version >= 1 { error.code() } else { 0 })
 }
 
-/// Omits partitions that need no election.
+/// Holds the election in every partition. The results omit partitions that need no election.
 fn elect_all_partition_leaders(
     draft: &mut ControllerDecisionBuilder,
     election: LeaderElectionType,
@@ -82,12 +90,13 @@ fn elect_all_partition_leaders(
     results
 }
 
+/// Holds an election in one partition. It is an error if the partition needs none, or no suitable replica is available.
 fn elect_partition_leader(
     draft: &mut ControllerDecisionBuilder,
     topic: &str,
     number: i32,
     election: LeaderElectionType,
-) -> Result<(), (ErrorCode, String)> {
+) -> Result<(), ApiError> {
     let unknown = |what: String| (ErrorCode::UnknownTopicOrPartition, what);
     let Some(id) = draft.image.topic_ids.get(topic) else {
         return Err(unknown(format!("No such topic as {topic}")));
@@ -96,6 +105,7 @@ fn elect_partition_leader(
     let Some(partition) = draft.partition(id) else {
         return Err(unknown(format!("No such partition as {topic}-{number}")));
     };
+
     let is_needed = match election {
         LeaderElectionType::Preferred => partition.leader.is_none() || partition.leader != partition.preferred_leader(),
         _ => partition.leader.is_none(),
@@ -103,6 +113,7 @@ fn elect_partition_leader(
     if !is_needed {
         return Err((ErrorCode::ElectionNotNeeded, "Leader election not needed for topic partition.".to_owned()));
     }
+
     let rules = draft.election_rules(topic);
     if draft.change_partition(id, rules, |change| change.election = election).is_some() {
         return Ok(());
@@ -115,7 +126,7 @@ fn elect_partition_leader(
     })
 }
 
-fn partition_result(number: i32, outcome: Result<(), (ErrorCode, String)>) -> PartitionResult {
+fn partition_result(number: i32, outcome: Result<(), ApiError>) -> PartitionResult {
     let result = PartitionResult::default().with_partition_id(number);
     match outcome {
         Ok(()) => result,
@@ -137,6 +148,7 @@ pub(super) fn elect_preferred_leaders(draft: &mut ControllerDecisionBuilder) -> 
         for number in topic.partitions.keys() {
             let id = PartitionId::new(topic.id, *number);
             let Some(partition) = draft.partition(id) else { continue };
+
             // A preferred leader that is not in sync or not active cannot lead.
             let preferred = partition.preferred_leader();
             let can_lead =
@@ -144,6 +156,7 @@ pub(super) fn elect_preferred_leaders(draft: &mut ControllerDecisionBuilder) -> 
             if !can_lead || partition.leader == preferred {
                 continue;
             }
+
             if elections == MAX_ELECTIONS {
                 return false;
             }

@@ -2,9 +2,11 @@
 //!
 //! Invariant: this release supports every finalized level; level 0 means "off".
 
+use crate::controller::alter_configs::ApiError;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;
 use crate::controller::record::{ConfigResource, MetadataRecord};
+use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -49,13 +51,21 @@ pub(crate) const FEATURES: &[SupportedFeatureRange] = &[
     SupportedFeatureRange { name: TRANSACTION_VERSION, min: 0, max: 2, initial: 2 },
 ];
 
+// The upgrade types of UpdateFeatures.
+const UPGRADE: i8 = 1;
+const SAFE_DOWNGRADE: i8 = 2;
+const UNSAFE_DOWNGRADE: i8 = 3;
+
 /// The first records of a new cluster. As in Kafka, a cluster with ELR has its own `min.insync.replicas`: whether a
 /// replica stays eligible must not depend on one broker's file.
 pub(super) fn bootstrap_cluster(draft: &mut ControllerDecisionBuilder) {
-    let is_on = |feature: &&SupportedFeatureRange| feature.name != STREAMS_VERSION || draft.config.streams.is_on;
-    for feature in FEATURES.iter().filter(|feature| feature.initial > 0).filter(is_on).collect::<Vec<_>>() {
-        draft.push_record(MetadataRecord::Feature { name: feature.name.to_owned(), level: feature.initial });
+    for feature in FEATURES {
+        let is_enabled = feature.name != STREAMS_VERSION || draft.config.streams.is_on;
+        if feature.initial > 0 && is_enabled {
+            draft.push_record(MetadataRecord::Feature { name: feature.name.to_owned(), level: feature.initial });
+        }
     }
+
     let key = "min.insync.replicas".to_owned();
     let is_set = draft.image.config_override(&ConfigResource::Cluster, &key).is_some();
     if !is_set {
@@ -70,76 +80,79 @@ pub(super) fn update_features(
     version: i16,
     request: &UpdateFeaturesRequest,
 ) -> UpdateFeaturesResponse {
-    let mut records = Vec::new();
-    let mut failure = None;
-    let mut results = Vec::new();
-    let mut names = BTreeSet::new();
-    for requested in &request.feature_updates {
-        let name = requested.feature.as_str();
-        let is_repeated = !names.insert(name);
-        let upgrade_type = match version {
-            0 if requested.allow_downgrade => 2,
-            0 => 1,
-            _ => requested.upgrade_type,
-        };
-        let outcome = if is_repeated {
-            Err((ErrorCode::InvalidRequest, format!("Feature {name} was given twice.")))
-        } else {
-            validate_update(draft, name, requested.max_version_level, upgrade_type)
-        };
-        match outcome {
-            Ok(()) => {
-                records.push(MetadataRecord::Feature { name: name.to_owned(), level: requested.max_version_level });
-                results.push(UpdatableFeatureResult::default().with_feature(requested.feature.clone()));
-            }
-            Err(api_error) => {
-                failure = Some(api_error);
-                break;
-            }
-        }
+    let updates = &request.feature_updates;
+    if let Err((error, reason)) = validate_updates(draft, version, updates) {
+        // There is one error for all features, in every version (`QuorumController.updateFeatures`).
+        let message = format!("The update failed for all features since the following feature had an error: {reason}");
+        return UpdateFeaturesResponse::default()
+            .with_error_code(error.code())
+            .with_error_message(Some(StrBytes::from_string(message)));
     }
-    let is_elr_off = |record: &MetadataRecord| match record {
-        MetadataRecord::Feature { name, level } => name == ELIGIBLE_LEADER_REPLICAS && *level == 0,
-        _ => false,
-    };
-    if failure.is_none() && !request.validate_only {
-        if records.iter().any(is_elr_off) {
+
+    if !request.validate_only {
+        let disables_elr = |update: &FeatureUpdateKey| {
+            update.feature.as_str() == ELIGIBLE_LEADER_REPLICAS && update.max_version_level == 0
+        };
+        if updates.iter().any(disables_elr) {
             draft.change_all_partitions(|partition| !partition.elr.is_empty(), |_, change| change.clears_elr = true);
         }
-        for record in records {
-            draft.push_record(record);
+        for update in updates {
+            let name = update.feature.as_str().to_owned();
+            draft.push_record(MetadataRecord::Feature { name, level: update.max_version_level });
         }
     }
-    match failure {
-        // There is one error for all features, in every version (`QuorumController.updateFeatures`).
-        Some((error, message)) => {
-            let message =
-                format!("The update failed for all features since the following feature had an error: {message}");
-            UpdateFeaturesResponse::default()
-                .with_error_code(error.code())
-                .with_error_message(Some(StrBytes::from_string(message)))
-        }
-        None if version <= 1 => UpdateFeaturesResponse::default().with_error_message(None).with_results(results),
-        None => UpdateFeaturesResponse::default().with_error_message(None),
+
+    // Only versions 0 and 1 have a result for each feature.
+    let response = UpdateFeaturesResponse::default().with_error_message(None);
+    if version > 1 {
+        return response;
     }
+    let results = updates.iter().map(|update| UpdatableFeatureResult::default().with_feature(update.feature.clone()));
+    response.with_results(results.collect())
 }
 
+/// Whether all updates of a request are allowed. The error is that of the first one that is not.
+fn validate_updates(
+    draft: &ControllerDecisionBuilder,
+    version: i16,
+    updates: &[FeatureUpdateKey],
+) -> Result<(), ApiError> {
+    let mut names = BTreeSet::new();
+    for update in updates {
+        let name = update.feature.as_str();
+        if !names.insert(name) {
+            return Err((ErrorCode::InvalidRequest, format!("Feature {name} was given twice.")));
+        }
+
+        // Version 0 has a flag in place of the upgrade type.
+        let upgrade_type = match version {
+            0 if update.allow_downgrade => SAFE_DOWNGRADE,
+            0 => UPGRADE,
+            _ => update.upgrade_type,
+        };
+        validate_update(draft, name, update.max_version_level, upgrade_type)?;
+    }
+    Ok(())
+}
+
+/// Whether the feature `name` may change to `level`.
 fn validate_update(
     draft: &ControllerDecisionBuilder,
     name: &str,
     level: i16,
     upgrade_type: i8,
-) -> Result<(), (ErrorCode, String)> {
+) -> Result<(), ApiError> {
     let invalid = |reason: String| {
         Err((ErrorCode::InvalidUpdateVersion, format!("Invalid update version {level} for feature {name}. {reason}")))
     };
+
     let Some(feature) = FEATURES.iter().find(|feature| feature.name == name) else {
         return invalid("The controller does not support the given feature.".to_owned());
     };
     if level < feature.min || level > feature.max {
         return invalid(format!("The controller only supports versions {}-{}", feature.min, feature.max));
     }
-    let current = draft.image.feature_level(name);
+
     if name == ELIGIBLE_LEADER_REPLICAS && level == 0 {
         // Without ELR, nothing shows which replicas have the committed records.
         let without_isr = draft.image.partitions().find(|(_, _, partition)| partition.isr.is_empty());
@@ -147,14 +160,18 @@ fn validate_update(
             return invalid(format!("Partition {}-{} has no in-sync replica.", topic.name, id.partition));
         }
     }
+
+    let current = draft.image.feature_level(name);
     match upgrade_type {
-        1 if level < current => invalid(
+        UPGRADE if level < current => invalid(
             "Can't downgrade the version of this feature without setting the upgrade type to \
                      either safe or unsafe downgrade."
                 .to_owned(),
         ),
-        2 | 3 if level > current => invalid("Can't downgrade to a newer version.".to_owned()),
-        1..=3 => Ok(()),
+        SAFE_DOWNGRADE | UNSAFE_DOWNGRADE if level > current => {
+            invalid("Can't downgrade to a newer version.".to_owned())
+        }
+        UPGRADE | SAFE_DOWNGRADE | UNSAFE_DOWNGRADE => Ok(()),
         other => invalid(format!("The controller does not support the given upgrade type {other}.")),
     }
 }

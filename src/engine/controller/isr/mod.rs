@@ -13,7 +13,10 @@ use kafkarium_protocol::peer::{
     AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult,
 };
 
-/// Decides each partition on its own.
+/// The broker epoch that a leader sends for a member of the ISR whose epoch it does not know.
+const UNKNOWN_BROKER_EPOCH: i64 = -1;
+
+/// Decides a leader's request for new ISRs, each partition on its own.
 pub(super) fn alter_partitions(
     draft: &mut ControllerDecisionBuilder,
     request: &AlterPartitionRequest,
@@ -25,6 +28,7 @@ pub(super) fn alter_partitions(
     AlterPartitionResponse { error: ErrorCode::None, partitions }
 }
 
+/// Gives a partition the ISR that the broker `from` requests, and returns the partition's state afterwards.
 fn alter_partition(
     draft: &mut ControllerDecisionBuilder,
     from: BrokerId,
@@ -39,6 +43,7 @@ fn alter_partition(
     if let Err(error) = validate_alter_partition(draft, partition, from, item) {
         return error_result(item, error);
     }
+
     let rules = draft.election_rules(&topic.name);
     let unchanged = partition.clone();
     let changed = draft.change_partition(item.partition, rules, |change| {
@@ -46,6 +51,7 @@ fn alter_partition(
         change.is_recovering = item.is_recovering;
         change.is_leader_request = true;
     });
+
     let after = changed.unwrap_or(&unchanged);
     // The ISR completed a reassignment that removed the leader, which has to learn of the new one.
     let error = if after.leader == Some(from) { ErrorCode::None } else { ErrorCode::NewLeaderElected };
@@ -72,6 +78,7 @@ fn error_result(item: &AlterPartitionItem, error: ErrorCode) -> AlterPartitionRe
     }
 }
 
+/// Whether the broker `from` leads the partition in its current state, and may have the ISR that it requests.
 fn validate_alter_partition(
     draft: &ControllerDecisionBuilder,
     partition: &PartitionState,
@@ -79,6 +86,8 @@ fn validate_alter_partition(
     item: &AlterPartitionItem,
 ) -> Result<(), ErrorCode> {
     let is_stale_allowed = draft.config.has_mutant(Mutant::StaleAlterPartition);
+
+    // The leader has seen metadata that this controller lacks, so there is a newer controller.
     if item.leader_epoch > partition.leader_epoch || item.partition_epoch > partition.partition_epoch {
         return Err(ErrorCode::NotController);
     }
@@ -91,28 +100,37 @@ fn validate_alter_partition(
     if item.partition_epoch < partition.partition_epoch && !is_stale_allowed {
         return Err(ErrorCode::InvalidUpdateVersion);
     }
-    if !is_valid_isr(&partition.replicas, &item.new_isr) || !item.new_isr.iter().any(|(member, _)| *member == from) {
+
+    let includes_leader = item.new_isr.iter().any(|(member, _)| *member == from);
+    if !is_valid_isr(&partition.replicas, &item.new_isr) || !includes_leader {
         return Err(ErrorCode::InvalidRequest);
     }
+    // A recovering leader is alone in its ISR, and only an election can start a recovery.
     if item.is_recovering && (item.new_isr.len() > 1 || !partition.is_recovering) {
         return Err(ErrorCode::InvalidRequest);
     }
-    let is_eligible = |(member, broker_epoch): &(BrokerId, i64)| {
-        let registered = draft.image.brokers.get(member);
-        // A leader that does not know a member's epoch sends −1: then only the state counts.
-        (draft.is_broker_active(*member) || draft.config.has_mutant(Mutant::FencedReplicaJoinsIsr))
-            && registered.is_some_and(|broker| {
-                let is_current = *broker_epoch == -1 || *broker_epoch == broker.broker_epoch;
-                is_current || draft.config.has_mutant(Mutant::StaleBrokerEpochJoinsIsr)
-            })
-    };
-    if item.new_isr.iter().all(is_eligible) { Ok(()) } else { Err(ErrorCode::IneligibleReplica) }
+
+    let are_all_eligible = item.new_isr.iter().all(|&(member, broker_epoch)| may_join_isr(draft, member, broker_epoch));
+    if are_all_eligible { Ok(()) } else { Err(ErrorCode::IneligibleReplica) }
 }
 
-/// Replicas only, each once, at least one.
+/// Whether a broker is active, and has not registered again since the leader saw it with `broker_epoch` (KIP-903).
+fn may_join_isr(draft: &ControllerDecisionBuilder, member: BrokerId, broker_epoch: i64) -> bool {
+    let Some(registration) = draft.image.brokers.get(&member) else { return false };
+    let is_active = draft.is_broker_active(member) || draft.config.has_mutant(Mutant::FencedReplicaJoinsIsr);
+    let is_current = broker_epoch == UNKNOWN_BROKER_EPOCH || broker_epoch == registration.broker_epoch;
+    is_active && (is_current || draft.config.has_mutant(Mutant::StaleBrokerEpochJoinsIsr))
+}
+
+/// Whether an ISR has at least one member, only replicas, and each of them once.
 fn is_valid_isr(replicas: &[BrokerId], isr: &[(BrokerId, i64)]) -> bool {
-    let is_distinct = isr.iter().enumerate().all(|(i, (member, _))| isr[..i].iter().all(|(other, _)| other != member));
-    !isr.is_empty() && is_distinct && isr.iter().all(|(member, _)| replicas.contains(member))
+    for (index, (member, _)) in isr.iter().enumerate() {
+        let is_repeated = isr[..index].iter().any(|(earlier, _)| earlier == member);
+        if is_repeated || !replicas.contains(member) {
+            return false;
+        }
+    }
+    !isr.is_empty()
 }
 
 #[cfg(test)]

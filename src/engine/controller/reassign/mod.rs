@@ -30,7 +30,9 @@ pub(super) fn alter_reassignments(
     version: i16,
     request: &AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
+    // Version 0 has no such flag, and always allows it.
     let may_change_factor = version < 1 || request.allow_replication_factor_change;
+
     let mut responses = Vec::with_capacity(request.topics.len());
     for topic in &request.topics {
         let mut partitions = Vec::with_capacity(topic.partitions.len());
@@ -46,10 +48,12 @@ pub(super) fn alter_reassignments(
         }
         responses.push(ReassignableTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions));
     }
+
     let response = AlterPartitionReassignmentsResponse::default().with_error_message(None).with_responses(responses);
     if version < 1 { response } else { response.with_allow_replication_factor_change(may_change_factor) }
 }
 
+/// Starts or replaces the reassignment of one partition. A request without replicas cancels it.
 fn reassign_partition(
     draft: &mut ControllerDecisionBuilder,
     topic: &str,
@@ -65,16 +69,16 @@ fn reassign_partition(
     let Some(before) = draft.partition(id).cloned() else {
         return unknown(format!("Unable to find partition {topic}:{number}."));
     };
-    let target = match &requested.replicas {
-        None => return cancel_reassignment(draft, topic, id, &before),
-        Some(target) => target.iter().map(|replica| BrokerId::from(*replica)).collect::<Vec<_>>(),
-    };
+
+    let Some(target) = &requested.replicas else { return cancel_reassignment(draft, topic, id, &before) };
+    let target: Vec<BrokerId> = target.iter().map(|replica| BrokerId::from(*replica)).collect();
     validate_replica_assignment(draft, &target, None)?;
     let original: Vec<BrokerId> = original_replicas(&before);
     if !may_change_factor && target.len() != original.len() {
         let message = format!("The replication factor is changed from {} to {}", original.len(), target.len());
         return Err((ErrorCode::InvalidReplicationFactor, message));
     }
+
     // As on Kafka, this starts no unclean election: it could choose a new replica, which is empty.
     let rules = PartitionElectionRules { unclean_election: false, ..draft.election_rules(topic) };
     draft.change_partition(id, rules, |change| {
@@ -82,6 +86,7 @@ fn reassign_partition(
         change.removing = before.replicas.iter().copied().filter(|replica| !target.contains(replica)).collect();
         change.adding.sort();
         change.removing.sort();
+        // The old replicas stay until the new ones are in sync.
         change.replicas = target.iter().chain(&change.removing).copied().collect();
     });
     Ok(())
@@ -92,6 +97,7 @@ fn original_replicas(partition: &PartitionState) -> Vec<BrokerId> {
     partition.replicas.iter().copied().filter(|replica| !partition.adding.contains(replica)).collect()
 }
 
+/// Returns a partition to the replicas that it had before its reassignment.
 fn cancel_reassignment(
     draft: &mut ControllerDecisionBuilder,
     topic: &str,
@@ -102,6 +108,7 @@ fn cancel_reassignment(
         let message = "No partition reassignment is in progress.";
         return Err((ErrorCode::NoReassignmentInProgress, message.to_owned()));
     }
+
     let rules = draft.election_rules(topic);
     let replicas = original_replicas(before);
     let isr: Vec<BrokerId> = before.isr.iter().copied().filter(|member| replicas.contains(member)).collect();
@@ -114,6 +121,7 @@ fn cancel_reassignment(
         );
         return Err((ErrorCode::InvalidReplicaAssignment, message));
     }
+
     draft.change_partition(id, rules, |change| {
         change.isr = isr;
         change.replicas = replicas;
@@ -144,22 +152,28 @@ pub(super) fn list_reassignments(
     ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics)
 }
 
+/// The reassignments in progress among these partitions of a topic; `None` if there is none.
 fn topic_reassignments(topic: &TopicImage, numbers: impl Iterator<Item = i32>) -> Option<OngoingTopicReassignment> {
-    let wire = |replicas: &[BrokerId]| replicas.iter().map(|replica| (*replica).into()).collect::<Vec<_>>();
-    let partitions: Vec<OngoingPartitionReassignment> = numbers
-        .filter_map(|number| {
-            let partition = topic.partitions.get(&number).filter(|partition| partition.is_reassigning())?;
-            let ongoing = OngoingPartitionReassignment::default()
-                .with_partition_index(number)
-                .with_replicas(wire(&partition.replicas))
-                .with_adding_replicas(wire(&partition.adding))
-                .with_removing_replicas(wire(&partition.removing));
-            Some(ongoing)
-        })
-        .collect();
+    let to_wire = |replicas: &[BrokerId]| replicas.iter().map(|replica| (*replica).into()).collect::<Vec<_>>();
+
+    let mut partitions = Vec::new();
+    for number in numbers {
+        let Some(partition) = topic.partitions.get(&number).filter(|partition| partition.is_reassigning()) else {
+            continue;
+        };
+        let ongoing = OngoingPartitionReassignment::default()
+            .with_partition_index(number)
+            .with_replicas(to_wire(&partition.replicas))
+            .with_adding_replicas(to_wire(&partition.adding))
+            .with_removing_replicas(to_wire(&partition.removing));
+        partitions.push(ongoing);
+    }
+    if partitions.is_empty() {
+        return None;
+    }
+
     let name = TopicName(StrBytes::from_string(topic.name.clone()));
-    let listed = OngoingTopicReassignment::default().with_name(name);
-    (!partitions.is_empty()).then(|| listed.with_partitions(partitions))
+    Some(OngoingTopicReassignment::default().with_name(name).with_partitions(partitions))
 }
 
 #[cfg(test)]

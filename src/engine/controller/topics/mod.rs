@@ -39,6 +39,11 @@ const STRICT_CREATE_TOPICS_FROM: i16 = 6;
 const STRICT_DELETE_TOPICS_FROM: i16 = 5;
 const STRICT_CREATE_PARTITIONS_FROM: i16 = 3;
 
+/// From this version on, CreateTopics returns a new topic's partition count, replication factor and configuration.
+const CREATE_TOPICS_DETAILS_FROM: i16 = 5;
+/// From this version on, DeleteTopics has the error TOPIC_DELETION_DISABLED.
+const DELETION_DISABLED_ERROR_FROM: i16 = 3;
+
 /// The metadata log's name, which no topic may have.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
@@ -47,27 +52,29 @@ pub(super) fn create_topics(
     context: &mut ControllerAdminDecisionContext,
     request: &CreateTopicsRequest,
 ) -> CreateTopicsResponse {
-    let ControllerAdminDecisionContext { draft, rng, permits, version, .. } = context;
-    let mut seen = BTreeSet::new();
-    let repeated: BTreeSet<&TopicName> =
-        request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
-    let mut used = TopicNameCollisionIndex::new(draft);
+    let ControllerAdminDecisionContext { draft, rng, mutation_budget, version, .. } = context;
+    let is_quota_strict = *version >= STRICT_CREATE_TOPICS_FROM;
+    let repeated = find_repeated(request.topics.iter().map(|topic| &topic.name));
+    let mut used_names = TopicNameCollisionIndex::new(draft);
     let mut partitions_left = MAX_PARTITIONS;
+
     let mut reported = BTreeSet::new();
     let mut results = Vec::with_capacity(request.topics.len());
     for requested in &request.topics {
-        let result = CreatableTopicResult::default().with_name(requested.name.clone()).with_error_message(None);
         let outcome = if repeated.contains(&requested.name) {
+            // A repeated name has only one result.
             if !reported.insert(&requested.name) {
                 continue;
             }
             Err((ErrorCode::InvalidRequest, "Duplicate topic name.".to_owned()))
         } else {
-            let plan = plan_topic(draft, rng, &mut used, &mut partitions_left, requested);
-            plan.and_then(|plan| {
-                permits.acquire(plan.partitions.len(), *version >= STRICT_CREATE_TOPICS_FROM).map(|()| plan)
+            plan_topic(draft, rng, &mut used_names, &mut partitions_left, requested).and_then(|plan| {
+                mutation_budget.acquire(plan.partitions.len(), is_quota_strict)?;
+                Ok(plan)
             })
         };
+
+        let result = CreatableTopicResult::default().with_name(requested.name.clone()).with_error_message(None);
         results.push(match outcome {
             Ok(plan) => {
                 let result = plan.to_creatable_topic_result(draft, *version, result);
@@ -83,7 +90,14 @@ pub(super) fn create_topics(
                 .with_replication_factor(-1),
         });
     }
+
     CreateTopicsResponse::default().with_topics(results)
+}
+
+/// The items that occur more than once.
+fn find_repeated<T: Ord + Copy>(items: impl Iterator<Item = T>) -> BTreeSet<T> {
+    let mut seen = BTreeSet::new();
+    items.filter(|item| !seen.insert(*item)).collect()
 }
 
 /// The existing names, including those of this request.
@@ -100,12 +114,14 @@ impl<'a> TopicNameCollisionIndex<'a> {
         TopicNameCollisionIndex { names, normalized }
     }
 
+    /// Whether a name is legal, and neither it nor one that collides with it is in use.
     fn validate_new_name(&self, name: &str) -> Result<(), ApiError> {
         validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
         if name == METADATA_TOPIC {
             let message = format!("Creation of internal topic {METADATA_TOPIC} is prohibited.");
             return Err((ErrorCode::InvalidRequest, message));
         }
+
         if self.names.contains(name) {
             return Err((ErrorCode::TopicAlreadyExists, format!("Topic '{name}' already exists.")));
         }
@@ -130,6 +146,7 @@ struct NewTopicPlan {
 }
 
 impl NewTopicPlan {
+    /// Adds to `result` what this version of the response reports about the new topic.
     fn to_creatable_topic_result(
         &self,
         draft: &ControllerDecisionBuilder,
@@ -137,14 +154,15 @@ impl NewTopicPlan {
         result: CreatableTopicResult,
     ) -> CreatableTopicResult {
         let result = result.with_topic_id(self.id.0);
-        if version < 5 {
+        if version < CREATE_TOPICS_DETAILS_FROM {
             return result;
         }
+
         let entries = config_entries::topic_entries(draft.image, draft.config, None, &self.configs);
-        let replicas = self.partitions.first().map_or(0, |partition| partition.replicas.len());
+        let replication_factor = self.partitions.first().map_or(0, |partition| partition.replicas.len());
         result
             .with_num_partitions(i32::try_from(self.partitions.len()).expect("bounded"))
-            .with_replication_factor(i16::try_from(replicas).expect("as many as there are brokers"))
+            .with_replication_factor(i16::try_from(replication_factor).expect("as many as there are brokers"))
             .with_configs(Some(entries.into_iter().map(config_to_wire).collect()))
     }
 
@@ -155,6 +173,7 @@ impl NewTopicPlan {
             let resource = ConfigResource::Topic(self.name.clone());
             draft.push_record(MetadataRecord::Config { resource, key, value: Some(value) });
         }
+
         let partitions = i32::try_from(self.partitions.len()).expect("bounded");
         draft.emit_event(EventKind::TopicCreated { topic: self.name, id, partitions });
         push_partition_records(draft, id, 0, self.partitions);
@@ -169,6 +188,7 @@ fn config_to_wire(entry: ConfigEntry) -> CreatableTopicConfigs {
         .with_config_source(entry.source as i8)
 }
 
+/// Creates partitions of a topic, numbered from `first` on, and reports their first leaders.
 fn push_partition_records(
     draft: &mut ControllerDecisionBuilder,
     topic: TopicId,
@@ -186,15 +206,18 @@ fn push_partition_records(
     }
 }
 
+/// Validates a requested topic, and chooses its replicas and its id. On success, its name is added to `used_names`, and
+/// its partitions are subtracted from `partitions_left`.
 fn plan_topic<'a>(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
-    used: &mut TopicNameCollisionIndex<'a>,
+    used_names: &mut TopicNameCollisionIndex<'a>,
     partitions_left: &mut usize,
     requested: &'a CreatableTopic,
 ) -> Result<NewTopicPlan, ApiError> {
     let name = requested.name.0.as_str();
-    used.validate_new_name(name)?;
+    used_names.validate_new_name(name)?;
+
     let mut configs = BTreeMap::new();
     for config in &requested.configs {
         let key = config.name.as_str();
@@ -204,14 +227,16 @@ fn plan_topic<'a>(
         configs.insert(key.to_owned(), value.as_str().to_owned());
     }
     validate_topic_configs(draft, &configs)?;
+
     let partitions = if requested.assignments.is_empty() {
         place_topic(draft, rng, *partitions_left, requested)?
     } else {
         plan_manual_partitions(draft, *partitions_left, requested)?
     };
+
     *partitions_left -= partitions.len();
-    used.names.insert(name);
-    used.normalized.insert(name_collision_key(name), name.to_owned());
+    used_names.names.insert(name);
+    used_names.normalized.insert(name_collision_key(name), name.to_owned());
     Ok(NewTopicPlan { id: TopicId(rng.uuid()), name: name.to_owned(), configs, partitions })
 }
 
@@ -219,6 +244,8 @@ fn too_many_partitions_error() -> ApiError {
     (ErrorCode::PolicyViolation, "Excessively large number of partitions per request.".to_owned())
 }
 
+/// The partitions of a topic for which the request has only a count and a replication factor. For either, −1 stands for
+/// the brokers' default.
 fn place_topic(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
@@ -233,6 +260,7 @@ fn place_topic(
         let message = "Replication factor must be larger than 0, or -1 to use the default value.";
         (ErrorCode::InvalidReplicationFactor, message.to_owned())
     })?;
+
     let count = if requested.num_partitions == -1 { draft.config.num_partitions } else { requested.num_partitions };
     let count = usize::try_from(count).ok().filter(|count| *count > 0).ok_or_else(|| {
         let message = "Number of partitions was set to an invalid non-positive value.";
@@ -241,9 +269,11 @@ fn place_topic(
     if count > partitions_left {
         return Err(too_many_partitions_error());
     }
+
     place_partitions(draft, rng, count, factor)
 }
 
+/// Chooses `factor` replicas for each of `count` new partitions. The active ones among them are the ISR.
 fn place_partitions(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
@@ -254,12 +284,14 @@ fn place_partitions(
         let message = format!("Unable to replicate the partition {factor} time(s): {reason}");
         (ErrorCode::InvalidReplicationFactor, message)
     };
+
     let mut placer = if draft.config.has_mutant(Mutant::StoppedBrokerNotCounted) {
         ReplicaPlacer::for_usable(draft.image, |broker| !broker.in_controlled_shutdown, rng)
     } else {
         ReplicaPlacer::new(draft.image, rng)
     };
     placer.validate_replication_factor(factor).map_err(refused)?;
+
     let mut partitions = Vec::with_capacity(count);
     for _ in 0..count {
         let replicas = placer.place(factor);
@@ -272,24 +304,27 @@ fn place_partitions(
     Ok(partitions)
 }
 
+/// The partitions of a topic for which the request lists the replicas of each, in order of their numbers.
 fn plan_manual_partitions(
     draft: &ControllerDecisionBuilder,
     partitions_left: usize,
     requested: &CreatableTopic,
 ) -> Result<Vec<PartitionState>, ApiError> {
-    let both = |what: &str| {
+    let conflict_with = |what: &str| {
         let message = format!("A manual partition assignment was specified, but {what} was not set to -1.");
         Err((ErrorCode::InvalidRequest, message))
     };
     if requested.replication_factor != -1 {
-        return both("replication factor");
+        return conflict_with("replication factor");
     }
     if requested.num_partitions != -1 {
-        return both("numPartitions");
+        return conflict_with("numPartitions");
     }
     if requested.assignments.len() > partitions_left {
         return Err(too_many_partitions_error());
     }
+
+    // Each partition needs as many replicas as the one before.
     let mut by_number = BTreeMap::new();
     let mut factor = None;
     for assignment in &requested.assignments {
@@ -297,18 +332,23 @@ fn plan_manual_partitions(
         let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
         validate_replica_assignment(draft, &replicas, factor)?;
         factor = Some(replicas.len());
-        if by_number.insert(number, plan_manual_partition(draft, number, replicas)?).is_some() {
+
+        let partition = plan_manual_partition(draft, number, replicas)?;
+        if by_number.insert(number, partition).is_some() {
             let message = format!("Found multiple manual partition assignments for partition {number}");
             return Err((ErrorCode::InvalidReplicaAssignment, message));
         }
     }
-    if !(0..).zip(by_number.keys()).all(|(expected, number)| expected == *number) {
+
+    let is_consecutive = (0..).zip(by_number.keys()).all(|(expected, number)| expected == *number);
+    if !is_consecutive {
         let message = "partitions should be a consecutive 0-based integer sequence";
         return Err((ErrorCode::InvalidReplicaAssignment, message.to_owned()));
     }
     Ok(by_number.into_values().collect())
 }
 
+/// A new partition with these replicas. The active ones are its ISR, so it needs at least one.
 fn plan_manual_partition(
     draft: &ControllerDecisionBuilder,
     number: i32,
@@ -335,6 +375,7 @@ pub(super) fn validate_replica_assignment(
     if replicas.is_empty() {
         return refused("The manual partition assignment includes an empty replica list.".to_owned());
     }
+
     let mut seen = BTreeSet::new();
     for replica in replicas {
         if !draft.image.brokers.contains_key(replica) {
@@ -346,6 +387,7 @@ pub(super) fn validate_replica_assignment(
             return refused(format!("The manual partition assignment includes the broker {replica} more than once."));
         }
     }
+
     match factor {
         Some(factor) if factor != replicas.len() => refused(format!(
             "The manual partition assignment includes a partition with {} replica(s), but this is not consistent \
@@ -361,30 +403,32 @@ pub(super) fn create_partitions(
     context: &mut ControllerAdminDecisionContext,
     request: &CreatePartitionsRequest,
 ) -> CreatePartitionsResponse {
-    let ControllerAdminDecisionContext { draft, rng, permits, version, .. } = context;
-    let mut seen = BTreeSet::new();
-    let repeated: BTreeSet<&TopicName> =
-        request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
-    let mut reported = BTreeSet::new();
+    let ControllerAdminDecisionContext { draft, rng, mutation_budget, version, .. } = context;
+    let is_quota_strict = *version >= STRICT_CREATE_PARTITIONS_FROM;
+    let repeated = find_repeated(request.topics.iter().map(|topic| &topic.name));
     let mut partitions_left = MAX_PARTITIONS;
+
+    let mut reported = BTreeSet::new();
     let mut results = Vec::with_capacity(request.topics.len());
     for requested in &request.topics {
         let outcome = if repeated.contains(&requested.name) {
+            // A repeated name has only one result.
             if !reported.insert(&requested.name) {
                 continue;
             }
             Err((ErrorCode::InvalidRequest, "Duplicate topic name.".to_owned()))
         } else {
-            let plan = plan_added_partitions(draft, rng, &mut partitions_left, requested);
-            plan.and_then(|plan| {
-                permits.acquire(plan.2.len(), *version >= STRICT_CREATE_PARTITIONS_FROM).map(|()| plan)
+            plan_added_partitions(draft, rng, &mut partitions_left, requested).and_then(|plan| {
+                mutation_budget.acquire(plan.partitions.len(), is_quota_strict)?;
+                Ok(plan)
             })
         };
+
         let result = CreatePartitionsTopicResult::default().with_name(requested.name.clone());
         results.push(match outcome {
-            Ok((topic, first, partitions)) => {
+            Ok(plan) => {
                 if !request.validate_only {
-                    push_partition_records(draft, topic, first, partitions);
+                    push_partition_records(draft, plan.topic, plan.first_number, plan.partitions);
                 }
                 result
             }
@@ -393,15 +437,25 @@ pub(super) fn create_partitions(
             }
         });
     }
+
     CreatePartitionsResponse::default().with_results(results)
 }
 
+/// Partitions that can be added to a topic.
+struct AddedPartitionsPlan {
+    topic: TopicId,
+    first_number: i32,
+    partitions: Vec<PartitionState>,
+}
+
+/// Validates a topic's new partition count, and chooses the replicas of the added partitions. On success, they are
+/// subtracted from `partitions_left`.
 fn plan_added_partitions(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
     partitions_left: &mut usize,
     requested: &CreatePartitionsTopic,
-) -> Result<(TopicId, i32, Vec<PartitionState>), ApiError> {
+) -> Result<AddedPartitionsPlan, ApiError> {
     let name = requested.name.0.as_str();
     let Some(topic) = draft.image.topic_by_name(name) else {
         let message = "This server does not host this topic-partition.";
@@ -412,34 +466,37 @@ fn plan_added_partitions(
         let message = format!("Topic {name} is internal and keeps its partitions.");
         return Err((ErrorCode::InvalidTopicException, message));
     }
-    let before = i32::try_from(topic.partitions.len()).expect("bounded");
-    if requested.count == before {
-        return Err((ErrorCode::InvalidPartitions, format!("Topic already has {before} partition(s).")));
+
+    let current = i32::try_from(topic.partitions.len()).expect("bounded");
+    if requested.count == current {
+        return Err((ErrorCode::InvalidPartitions, format!("Topic already has {current} partition(s).")));
     }
-    let Some(more) = usize::try_from(i64::from(requested.count) - i64::from(before)).ok() else {
+    let Ok(added) = usize::try_from(i64::from(requested.count) - i64::from(current)) else {
         let message = format!(
-            "The topic {name} currently has {before} partition(s); {} would not be an increase.",
+            "The topic {name} currently has {current} partition(s); {} would not be an increase.",
             requested.count
         );
         return Err((ErrorCode::InvalidPartitions, message));
     };
-    if more > *partitions_left {
+    if added > *partitions_left {
         return Err(too_many_partitions_error());
     }
+
     // Replicas that a reassignment adds do not count towards the topic's replication factor.
     let factor = topic.partitions.values().next().map_or(1, |first| first.replicas.len() - first.adding.len());
     let partitions = match &requested.assignments {
-        None => place_partitions(draft, rng, more, factor.max(1))?,
+        None => place_partitions(draft, rng, added, factor.max(1))?,
         Some(assignments) => {
-            if assignments.len() != more {
+            if assignments.len() != added {
                 let message = format!(
-                    "Attempted to add {more} additional partition(s), but only {} assignment(s) were specified.",
+                    "Attempted to add {added} additional partition(s), but only {} assignment(s) were specified.",
                     assignments.len()
                 );
                 return Err((ErrorCode::InvalidReplicaAssignment, message));
             }
-            let mut partitions = Vec::with_capacity(more);
-            for (number, assignment) in (before..).zip(assignments) {
+
+            let mut partitions = Vec::with_capacity(added);
+            for (number, assignment) in (current..).zip(assignments) {
                 let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
                 validate_replica_assignment(draft, &replicas, Some(factor))?;
                 partitions.push(plan_manual_partition(draft, number, replicas)?);
@@ -447,8 +504,16 @@ fn plan_added_partitions(
             partitions
         }
     };
+
     *partitions_left -= partitions.len();
-    Ok((topic.id, before, partitions))
+    Ok(AddedPartitionsPlan { topic: topic.id, first_number: current, partitions })
+}
+
+/// One entry of a DeleteTopics request, with the topic that it names.
+struct RequestedDeletion<'a> {
+    name: Option<TopicName>,
+    id: TopicId,
+    topic: Result<&'a TopicImage, ApiError>,
 }
 
 /// DeleteTopics (key 20), by name or, from version 6 on, by id.
@@ -456,59 +521,82 @@ pub(super) fn delete_topics(
     context: &mut ControllerAdminDecisionContext,
     request: &DeleteTopicsRequest,
 ) -> DeleteTopicsResponse {
-    let ControllerAdminDecisionContext { draft, permits, version, .. } = context;
-    let version = *version;
-    let is_enabled = draft.config.properties.get("delete.topic.enable").is_none_or(|value| configs::is_true(value));
-    let disabled = if version < 3 { ErrorCode::InvalidRequest } else { ErrorCode::TopicDeletionDisabled };
-    let by_name = request.topic_names.iter().map(|name| (Some(name.clone()), TopicId::NONE));
-    let by_either = request.topics.iter().map(|topic| (topic.name.clone(), TopicId(topic.topic_id)));
-    let resolve = |(name, id): (Option<TopicName>, TopicId)| {
-        let api_error = || (disabled, "Topic deletion is disabled.".to_owned());
-        let found = if is_enabled { find_topic(draft, name.as_ref(), id) } else { Err(api_error()) };
-        (name, id, found)
-    };
-    let requested: Vec<_> = by_name.chain(by_either).map(resolve).collect();
+    let ControllerAdminDecisionContext { draft, mutation_budget, version, .. } = context;
+    let is_quota_strict = *version >= STRICT_DELETE_TOPICS_FROM;
+    let requested = resolve_deletions(draft, *version, request);
+
     // If a request names a topic twice, it may mean another one: the topic stays.
-    let mut seen = BTreeSet::new();
-    let found = requested.iter().filter_map(|(_, _, found)| found.as_ref().ok());
-    let repeated: BTreeSet<TopicId> = found.map(|topic| topic.id).filter(|id| !seen.insert(*id)).collect();
-    let refused = |name: Option<TopicName>, id: TopicId, (error, message): ApiError| {
-        DeletableTopicResult::default()
-            .with_name(name)
-            .with_topic_id(id.0)
-            .with_error_code(error.code())
-            .with_error_message(Some(StrBytes::from_string(message)))
-    };
+    let found = requested.iter().filter_map(|deletion| deletion.topic.as_ref().ok());
+    let repeated = find_repeated(found.map(|topic| topic.id));
+
     let mut reported = BTreeSet::new();
     let mut responses = Vec::with_capacity(requested.len());
-    for (name, id, found) in requested {
-        let topic = match found {
+    for RequestedDeletion { name, id, topic } in requested {
+        let topic = match topic {
             Ok(topic) => topic,
             Err(api_error) => {
-                responses.push(refused(name, id, api_error));
+                responses.push(refused_deletion(name, id, api_error));
                 continue;
             }
         };
-        let own_name = Some(TopicName(StrBytes::from_string(topic.name.clone())));
+
+        let resolved_name = Some(TopicName(StrBytes::from_string(topic.name.clone())));
         if repeated.contains(&topic.id) {
             if reported.insert(topic.id) {
                 let api_error = (ErrorCode::InvalidRequest, "Duplicate topic.".to_owned());
-                responses.push(refused(own_name, id, api_error));
+                responses.push(refused_deletion(resolved_name, id, api_error));
             }
             continue;
         }
-        responses.push(match permits.acquire(topic.partitions.len(), version >= STRICT_DELETE_TOPICS_FROM) {
-            Ok(()) => {
-                draft.push_record(MetadataRecord::RemoveTopic { id: topic.id });
-                draft.emit_event(EventKind::TopicDeleted { topic: topic.name.clone() });
-                DeletableTopicResult::default().with_name(own_name).with_topic_id(topic.id.0)
-            }
-            Err(api_error) => refused(name, id, api_error),
-        });
+        if let Err(api_error) = mutation_budget.acquire(topic.partitions.len(), is_quota_strict) {
+            responses.push(refused_deletion(name, id, api_error));
+            continue;
+        }
+
+        draft.push_record(MetadataRecord::RemoveTopic { id: topic.id });
+        draft.emit_event(EventKind::TopicDeleted { topic: topic.name.clone() });
+        responses.push(DeletableTopicResult::default().with_name(resolved_name).with_topic_id(topic.id.0));
     }
+
     DeleteTopicsResponse::default().with_responses(responses)
 }
 
+/// Finds the topic of each entry of a request. If `delete.topic.enable` is off, each has that error instead.
+fn resolve_deletions<'a>(
+    draft: &ControllerDecisionBuilder<'a>,
+    version: i16,
+    request: &DeleteTopicsRequest,
+) -> Vec<RequestedDeletion<'a>> {
+    let is_enabled = draft.config.properties.get("delete.topic.enable").is_none_or(|value| configs::is_true(value));
+    let disabled_error = if version < DELETION_DISABLED_ERROR_FROM {
+        ErrorCode::InvalidRequest
+    } else {
+        ErrorCode::TopicDeletionDisabled
+    };
+    let resolve = |name: Option<TopicName>, id: TopicId| {
+        let topic = if is_enabled {
+            find_topic(draft, name.as_ref(), id)
+        } else {
+            Err((disabled_error, "Topic deletion is disabled.".to_owned()))
+        };
+        RequestedDeletion { name, id, topic }
+    };
+
+    let by_name = request.topic_names.iter().map(|name| resolve(Some(name.clone()), TopicId::NONE));
+    let by_name_or_id = request.topics.iter().map(|topic| resolve(topic.name.clone(), TopicId(topic.topic_id)));
+    by_name.chain(by_name_or_id).collect()
+}
+
+fn refused_deletion(name: Option<TopicName>, id: TopicId, api_error: ApiError) -> DeletableTopicResult {
+    let (error, message) = api_error;
+    DeletableTopicResult::default()
+        .with_name(name)
+        .with_topic_id(id.0)
+        .with_error_code(error.code())
+        .with_error_message(Some(StrBytes::from_string(message)))
+}
+
+/// The topic with this name or this id. Exactly one of the two has to be given.
 fn find_topic<'a>(
     draft: &ControllerDecisionBuilder<'a>,
     name: Option<&TopicName>,
