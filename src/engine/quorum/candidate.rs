@@ -19,6 +19,9 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{PeerRequest, PeerResponse, VoteRequest, VoteResponse};
 use std::collections::BTreeSet;
 
+/// The most doublings of an election's backoff, so that the shift cannot overflow.
+pub(super) const BACKOFF_DOUBLINGS_MAX: u32 = 16;
+
 /// The state of a prospective voter or a candidate.
 #[derive(Debug, Clone)]
 pub(super) struct CandidateState {
@@ -29,6 +32,7 @@ pub(super) struct CandidateState {
     /// When voters that have not granted are asked again: a request may have been lost, and a refused pre-vote may be
     /// granted when the voter has lost the leader too.
     resend_at: Instant,
+    /// The current pause between those requests. It doubles each time, up to half an election timeout.
     resend_after_ms: u64,
     /// The election is lost, and the backoff runs.
     is_lost: bool,
@@ -52,6 +56,8 @@ impl CandidateState {
         Wake { at: self.deadline, reason }
     }
 
+    /// The election timer, or the time to ask again if that is earlier. `can_request` is false while a candidate's own
+    /// vote is not synced.
     pub(super) fn next_wake(&self, can_request: bool) -> Wake {
         let deadline = self.election_timer();
         if self.is_lost || !can_request {
@@ -69,6 +75,7 @@ impl Quorum {
         if self.voters.majority_size() == 1 || cx.has_mutant(Mutant::NoPreVote) {
             return self.become_candidate(cx, reason);
         }
+
         let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
         let mut state = CandidateState::new(cx.now, deadline);
         state.granted.insert(self.me);
@@ -81,17 +88,21 @@ impl Quorum {
         self.election =
             QuorumElectionState { epoch: self.epoch() + 1, voted_for: Some(self.replica_key()), leader: None };
         self.write_election_state(cx);
+
         let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
         self.transition_to(cx, QuorumRoleState::Candidate(CandidateState::new(cx.now, deadline)), reason);
         cx.emit(EventKind::Voted { epoch: self.epoch(), candidate: self.me });
     }
 
-    /// A candidate's own vote may be on the disk now.
+    /// Counts a candidate's own vote once it is on the disk, and then requests those of the others.
     pub(super) fn on_candidate_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Candidate(candidate) = &mut self.role else { return };
-        if self.election_seq.is_some() || !candidate.granted.insert(self.me) {
+        let is_vote_synced = self.election_seq.is_none();
+        if !is_vote_synced || candidate.granted.contains(&self.me) {
             return;
         }
+
+        candidate.granted.insert(self.me);
         candidate.resend_at = cx.now.plus_millis(RETRY_BACKOFF_MS);
         if self.voters.majority_size() == 1 {
             self.become_leader(cx, rpc);
@@ -100,20 +111,21 @@ impl Quorum {
         }
     }
 
+    /// Sends a request for a vote or a pre-vote to each voter whose answer is still open.
     fn request_votes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let (state, pre_vote) = match &self.role {
             QuorumRoleState::Prospective(state) => (state, true),
             QuorumRoleState::Candidate(state) => (state, false),
             _ => return,
         };
-        let recipients: Vec<_> = self
-            .voters
-            .current()
-            .iter()
-            .filter(|(id, _)| **id != self.me && !state.granted.contains(id))
-            .filter(|(id, _)| pre_vote || !state.rejected.contains(id))
-            .map(|(id, directory)| (*id, *directory))
-            .collect();
+
+        // A refused vote is final in its epoch. A refused pre-vote may be granted when that voter has lost the leader too.
+        let is_open = |voter: &BrokerId| {
+            *voter != self.me && !state.granted.contains(voter) && (pre_vote || !state.rejected.contains(voter))
+        };
+        let mut recipients = self.voters.current().clone();
+        recipients.retain(|voter, _| is_open(voter));
+
         let epoch = self.epoch();
         for (voter, directory) in recipients {
             let request = VoteRequest {
@@ -126,33 +138,30 @@ impl Quorum {
                 pre_vote,
             };
             let timeout_ms = self.settings.request_timeout_ms;
-            self.send_request(
-                cx,
-                rpc,
-                voter,
-                PeerRequest::Vote(request),
-                timeout_ms,
-                SentQuorumRequest::Vote { epoch, pre_vote },
-            );
+            let sent = SentQuorumRequest::Vote { epoch, pre_vote };
+            self.send_request(cx, rpc, voter, PeerRequest::Vote(request), timeout_ms, sent);
         }
     }
 
+    /// Ends the attempt at its deadline. Until then, it repeats the requests for votes at growing intervals.
     pub(super) fn run_candidate_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let can_request = matches!(self.role, QuorumRoleState::Prospective(_)) || self.election_seq.is_none();
         let (QuorumRoleState::Prospective(state) | QuorumRoleState::Candidate(state)) = &mut self.role else { return };
+
         if cx.now >= state.deadline {
             match &self.role {
                 QuorumRoleState::Prospective(_) => self.abandon_pre_vote(cx, rpc, "no majority of pre-votes"),
                 _ => self.on_candidate_deadline(cx, rpc),
             }
         } else if can_request && !state.is_lost && cx.now >= state.resend_at {
-            let longest = (self.settings.election_timeout_ms / 2).max(RETRY_BACKOFF_MS);
-            state.resend_after_ms = (state.resend_after_ms * 2).min(longest);
+            let longest_ms = (self.settings.election_timeout_ms / 2).max(RETRY_BACKOFF_MS);
+            state.resend_after_ms = (state.resend_after_ms * 2).min(longest_ms);
             state.resend_at = cx.now.plus_millis(state.resend_after_ms);
             self.request_votes(cx, rpc);
         }
     }
 
+    /// A candidate's deadline ends either its election, or the backoff after it.
     fn on_candidate_deadline(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Candidate(candidate) = &self.role else { return };
         if candidate.is_lost {
@@ -166,11 +175,15 @@ impl Quorum {
     /// backoff). Late votes still count.
     fn on_election_lost(&mut self, cx: &mut Ctx) {
         let QuorumRoleState::Candidate(candidate) = &mut self.role else { return };
-        let maximum = self.settings.backoff_max_ms;
-        let bound = ((maximum / 4).max(1) << self.failed_elections.min(16)).min(maximum);
+
+        // The bound of the random backoff starts at a quarter of the maximum, and doubles with each lost election.
+        let max_ms = self.settings.backoff_max_ms;
+        let first_bound_ms = (max_ms / 4).max(1);
+        let bound_ms = (first_bound_ms << self.failed_elections.min(BACKOFF_DOUBLINGS_MAX)).min(max_ms);
+
         self.failed_elections += 1;
         candidate.is_lost = true;
-        candidate.deadline = cx.now.plus_millis(1 + cx.rng.next_below(bound));
+        candidate.deadline = cx.now.plus_millis(1 + cx.rng.next_below(bound_ms));
     }
 
     /// Not enough pre-votes: follows its last leader again, which may be alive, or tries again later.
@@ -178,6 +191,7 @@ impl Quorum {
         let epoch = self.epoch();
         match self.election.leader.filter(|leader| *leader != self.me) {
             Some(leader) => {
+                // If the leader does not answer, the next attempt comes after an election timeout at the latest.
                 let deadline = self.settings.random_election_deadline(cx.now, cx.rng);
                 self.become_follower(cx, rpc, epoch, leader, reason);
                 if let QuorumRoleState::Follower(follower) = &mut self.role {
@@ -185,6 +199,7 @@ impl Quorum {
                 }
             }
             None => {
+                // The unattached role takes over this deadline, which may have passed.
                 if let QuorumRoleState::Prospective(state) = &mut self.role {
                     state.deadline = self.settings.random_election_deadline(cx.now, cx.rng);
                 }
@@ -193,6 +208,8 @@ impl Quorum {
         }
     }
 
+    /// Counts a voter's answer to a request that was sent in `epoch`. A majority of pre-votes makes this broker a
+    /// candidate, and a majority of votes the leader.
     pub(super) fn on_vote_response(
         &mut self,
         cx: &mut Ctx,
@@ -205,13 +222,15 @@ impl Quorum {
         if epoch != self.epoch() || response.epoch != epoch {
             return;
         }
+
         let majority = self.voters.majority_size();
-        let voters = self.voters.current().len();
+        let voter_count = self.voters.current().len();
         let state = match &mut self.role {
             QuorumRoleState::Prospective(state) if pre_vote => state,
             QuorumRoleState::Candidate(state) if !pre_vote => state,
             _ => return,
         };
+
         if response.vote_granted && response.error.is_none() {
             state.rejected.remove(&from);
             state.granted.insert(from);
@@ -224,10 +243,12 @@ impl Quorum {
             }
             return;
         }
+
         if !state.granted.contains(&from) {
             state.rejected.insert(from);
         }
-        if voters - state.rejected.len() < majority && !state.is_lost {
+        let can_still_win = voter_count - state.rejected.len() >= majority;
+        if !can_still_win && !state.is_lost {
             if pre_vote {
                 self.abandon_pre_vote(cx, rpc, "pre-votes refused");
             } else {
@@ -236,7 +257,7 @@ impl Quorum {
         }
     }
 
-    /// A candidate requests a vote.
+    /// Decides a request for a vote or a pre-vote, and responds when the epoch and the vote are on the disk.
     pub(super) fn on_vote_request(&mut self, cx: &mut Ctx, from: BrokerId, correlation_id: u64, request: &VoteRequest) {
         let error = if request.voter_directory.is_some_and(|directory| directory != self.directory) {
             // The request is for a voter with another disk.
@@ -248,6 +269,7 @@ impl Quorum {
         } else {
             ErrorCode::None
         };
+
         let rejection = match error {
             ErrorCode::InvalidVoterKey => Some(VoteRejection::OtherDirectory),
             ErrorCode::InconsistentVoterSet => Some(VoteRejection::NotAVoter),
@@ -259,15 +281,15 @@ impl Quorum {
                 self.decide_vote(cx, request)
             }
         };
-        let candidate = request.candidate;
-        let is_pre_vote = request.pre_vote;
+
         self.vote_decisions.record(VoteDecision {
             at: cx.now,
             epoch: request.epoch,
-            candidate,
-            is_pre_vote,
+            candidate: request.candidate,
+            is_pre_vote: request.pre_vote,
             rejection,
         });
+
         let vote_granted = rejection.is_none();
         let epoch = self.epoch();
         let leader = self.leader();
@@ -275,19 +297,22 @@ impl Quorum {
         self.respond_when_persisted(cx, from, correlation_id, response);
     }
 
-    /// Grants the vote, unless it is a pre-vote or there is a reason to refuse. Returns that reason.
+    /// Returns the reason to refuse, or `None` if the request is granted. A new vote is stored; a pre-vote or a
+    /// repeated request changes nothing.
     fn decide_vote(&mut self, cx: &mut Ctx, request: &VoteRequest) -> Option<VoteRejection> {
         let candidate = ReplicaKey { broker: request.candidate, directory: request.candidate_directory };
         let rejection = self.vote_rejection(cx, request);
         if rejection.is_some() || request.pre_vote || self.election.voted_for == Some(candidate) {
             return rejection;
         }
+
         self.resume_voting();
         self.election.voted_for = Some(candidate);
         if !cx.has_mutant(Mutant::VoteNotPersisted) {
             self.write_election_state(cx);
         }
         cx.emit(EventKind::Voted { epoch: request.epoch, candidate: candidate.broker });
+
         // A voter gives its candidate the time of an election.
         let epoch = self.epoch();
         if !matches!(self.role, QuorumRoleState::Unattached(_)) {
@@ -305,10 +330,14 @@ impl Quorum {
         if self.withholds_vote(cx, request) {
             return Some(VoteRejection::Recovering);
         }
+
+        // Logs are compared by the epoch of their last record first, and then by their length.
         let theirs = (request.last_epoch, request.last_epoch_end_offset);
         let ours = (self.log.last_epoch(), self.log.end_offset());
         let is_behind = theirs < ours && !cx.has_mutant(Mutant::VoteForShorterLog);
-        let behind = is_behind.then_some(VoteRejection::LogBehind { theirs, ours });
+        let log_behind = is_behind.then_some(VoteRejection::LogBehind { theirs, ours });
+
+        // A pre-vote is not stored, so an earlier vote is no reason to refuse it.
         if request.pre_vote {
             let leader = match &self.role {
                 QuorumRoleState::Leader(_) => Some(self.me),
@@ -317,14 +346,17 @@ impl Quorum {
                 }
                 _ => None,
             };
-            return leader.map(VoteRejection::HasLeader).or(behind);
+            return leader.map(VoteRejection::HasLeader).or(log_behind);
         }
+
+        // The candidate that has this epoch's vote gets it again, until a leader is known.
         let candidate = ReplicaKey { broker: request.candidate, directory: request.candidate_directory };
-        let leader = self.election.leader.map(VoteRejection::HasLeader);
+        let has_leader = self.election.leader.map(VoteRejection::HasLeader);
         if self.election.voted_for == Some(candidate) {
-            return leader;
+            return has_leader;
         }
-        let already_decided = leader.or(self.election.voted_for.map(|key| VoteRejection::VotedFor(key.broker)));
-        already_decided.filter(|_| !cx.has_mutant(Mutant::TwoVotesInAnEpoch)).or(behind)
+
+        let already_decided = has_leader.or(self.election.voted_for.map(|key| VoteRejection::VotedFor(key.broker)));
+        already_decided.filter(|_| !cx.has_mutant(Mutant::TwoVotesInAnEpoch)).or(log_behind)
     }
 }

@@ -9,6 +9,7 @@
 
 use crate::io::Ctx;
 use crate::observe::{EventKind, TruncationReason};
+use crate::quorum::candidate::BACKOFF_DOUBLINGS_MAX;
 use crate::quorum::{Quorum, QuorumRoleState, RETRY_BACKOFF_MS, SentQuorumRequest, log};
 use crate::rpc::RpcTracker;
 use bytes::BytesMut;
@@ -76,19 +77,23 @@ impl QuorumFollowerState {
         }
     }
 
-    pub(super) fn next_wake(&self, is_voter: bool, can_be_candidate: bool) -> Option<Wake> {
+    /// The next fetch or the fetch timeout. There is no timeout while it waits for its disk, or if it is a voter in a
+    /// controlled shutdown.
+    pub(super) fn next_wake(&self, joins_elections: bool, can_be_candidate: bool) -> Option<Wake> {
         let fetch = self.fetch.due_at().map(|at| Wake { at, reason: "fetches metadata again" });
-        let can_time_out = (can_be_candidate || !is_voter) && self.fetch != QuorumFetchState::AwaitsPersist;
+        let can_time_out = (can_be_candidate || !joins_elections) && self.fetch != QuorumFetchState::AwaitsPersist;
         let deadline = can_time_out.then_some(Wake { at: self.deadline, reason: "fetch timeout" });
         Wake::earlier(fetch, deadline)
     }
 }
 
 impl Quorum {
+    /// Gives up the leader after the fetch timeout, or else sends the next request if it is due.
     pub(super) fn run_follower_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Follower(follower) = &self.role else { return };
-        let can_time_out =
-            !(self.can_join_elections() && self.is_stopping) && follower.fetch != QuorumFetchState::AwaitsPersist;
+        let is_stopping_voter = self.can_join_elections() && self.is_stopping;
+        let can_time_out = !is_stopping_voter && follower.fetch != QuorumFetchState::AwaitsPersist;
+
         if can_time_out && cx.now >= follower.deadline {
             let reason = if follower.leader_resigned { "the leader resigned" } else { "fetch timeout" };
             // Followers name their lost leader to each other, so a recovering voter may never stay unattached.
@@ -108,6 +113,7 @@ impl Quorum {
         }
     }
 
+    /// Sets the state of fetching, in the two roles that fetch.
     pub(super) fn set_fetch_state(&mut self, fetch: QuorumFetchState) {
         match &mut self.role {
             QuorumRoleState::Follower(follower) => follower.fetch = fetch,
@@ -137,14 +143,18 @@ impl Quorum {
             self.set_fetch_state(QuorumFetchState::DueAt(cx.now.plus_millis(self.settings.fetch_timeout_ms)));
             return;
         };
+
+        // The fetch offset acknowledges everything before it, so that has to be on the disk first.
         if !self.log.is_persisted() {
             self.set_fetch_state(QuorumFetchState::AwaitsPersist);
             return;
         }
+
         let wait_ms = self.settings.fetch_wait_max_ms;
         // A lost message costs a part of the fetch timeout, not all of it.
         let slack_ms = self.settings.fetch_timeout_ms.saturating_sub(wait_ms) / 2;
         let timeout_ms = self.settings.request_timeout_ms.min(wait_ms + slack_ms).max(1);
+
         let epoch = self.epoch();
         let offset = self.log.end_offset();
         let request = PeerRequest::QuorumFetch(QuorumFetchRequest {
@@ -161,14 +171,16 @@ impl Quorum {
         self.set_fetch_state(QuorumFetchState::InFlight(id));
     }
 
-    /// The log may be on the disk now.
+    /// Sends the fetch that has waited for the disk, if the whole log is on it now.
     pub(super) fn on_fetch_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         if !self.log.is_persisted() {
             return;
         }
+
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         match &mut self.role {
             QuorumRoleState::Follower(follower) if follower.fetch == QuorumFetchState::AwaitsPersist => {
+                // The time that it has waited for its own disk does not count against the leader.
                 follower.deadline = follower.deadline.max(cx.now.plus_millis(fetch_timeout_ms));
                 self.send_fetch(cx, rpc);
             }
@@ -186,6 +198,8 @@ impl Quorum {
         }
     }
 
+    /// Handles the response to the fetch `id`, which was sent in `epoch` for the records from `offset` on, and fetches
+    /// again.
     pub(super) fn on_fetch_response(
         &mut self,
         cx: &mut Ctx,
@@ -197,6 +211,7 @@ impl Quorum {
         response: QuorumFetchResponse,
     ) {
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
+        // The role, the epoch or the log may have changed since the request was sent.
         let is_current = self.is_current_fetch(id) && epoch == self.epoch() && offset == self.log.end_offset();
         let QuorumRoleState::Follower(follower) = &mut self.role else {
             self.on_fetch_failed(cx, id);
@@ -206,10 +221,12 @@ impl Quorum {
             self.on_fetch_failed(cx, id);
             return;
         }
+
         follower.has_fetched = true;
         follower.leader_resigned = false;
         follower.deadline = cx.now.plus_millis(fetch_timeout_ms);
         self.failed_elections = 0;
+
         if let Some(snapshot) = response.snapshot {
             if let QuorumRoleState::Follower(follower) = &mut self.role {
                 follower.download = Some(SnapshotDownload { snapshot, bytes: BytesMut::new() });
@@ -217,15 +234,19 @@ impl Quorum {
             self.fetch_snapshot_chunk(cx, rpc);
             return;
         }
+
         let is_useful = match response.diverging_epoch {
             Some(diverging) => self.truncate_to_divergence(cx, diverging),
             None => self.append_fetched(cx, response.batches),
         };
-        let known = response.high_watermark.min(self.log.end_offset());
+
+        // The leader's high watermark applies only to a log that is known to be a prefix of the leader's.
         if response.diverging_epoch.is_none() {
-            self.high_watermark = self.high_watermark.max(known);
+            let committed_here = response.high_watermark.min(self.log.end_offset());
+            self.high_watermark = self.high_watermark.max(committed_here);
             self.advance_recovery(cx, response.log_end_offset, response.high_watermark);
         }
+
         if is_useful {
             self.send_fetch(cx, rpc);
         } else {
@@ -245,11 +266,13 @@ impl Quorum {
             "cutting to {to} would lose what is committed up to {}",
             self.high_watermark
         );
+
         let sync = self.requires_fsync();
         self.log.truncate(cx, to, sync);
         self.recent_records.truncate(to);
         let reason = TruncationReason::DivergingEpoch;
         cx.emit(EventKind::Truncated { partition: PartitionId::METADATA, from, to, reason });
+
         if self.voters.truncate(to) {
             self.on_voters_changed(cx);
         }
@@ -263,13 +286,16 @@ impl Quorum {
             let fits = header.base_offset == self.log.end_offset()
                 && (self.log.last_epoch()..=self.epoch()).contains(&header.leader_epoch)
                 && batch.crc_is_valid();
-            let change = match log::last_voter_change(&batch) {
-                Ok(change) if fits => change,
+            let voter_change = match log::last_voter_change(&batch) {
+                Ok(voter_change) if fits => voter_change,
                 _ => return false,
             };
+
             let sync = self.requires_fsync();
             self.log.append(cx, batch, sync);
-            if let Some(change) = change {
+
+            // A change of the voters counts as soon as it is in the log, committed or not.
+            if let Some(change) = voter_change {
                 self.voters.push(change);
                 self.on_voters_changed(cx);
             }
@@ -290,6 +316,7 @@ impl Quorum {
         if error.is_none() {
             self.maybe_transition(cx, rpc, from, request.epoch, Some(request.leader));
         }
+
         let response = QuorumEpochResponse { error, epoch: self.epoch(), leader: self.leader() };
         RpcTracker::send_response(cx, from, correlation_id, PeerResponse::BeginQuorumEpoch(response));
     }
@@ -306,13 +333,8 @@ impl Quorum {
         let error = self.validate_voter_only_request(from, request.leader, request.epoch);
         if error.is_none() {
             self.maybe_transition(cx, rpc, from, request.epoch, Some(request.leader));
-            let rank = request.preferred_candidates.iter().position(|id| *id == self.me);
-            let rank = u64::try_from(rank.unwrap_or(request.preferred_candidates.len())).expect("a place in a list");
-            let maximum = self.settings.backoff_max_ms;
-            let delay_ms = match rank {
-                0 => 0,
-                _ => ((maximum / 2) << (rank - 1).min(16)).min(maximum) + cx.rng.next_below(maximum),
-            };
+
+            let delay_ms = self.election_delay_ms(cx, &request.preferred_candidates);
             if let QuorumRoleState::Follower(follower) = &mut self.role
                 && follower.leader == request.leader
             {
@@ -323,8 +345,23 @@ impl Quorum {
                 }
             }
         }
+
         let response = QuorumEpochResponse { error, epoch: self.epoch(), leader: self.leader() };
         RpcTracker::send_response(cx, from, correlation_id, PeerResponse::EndQuorumEpoch(response));
+    }
+
+    /// How long to wait with an election after the leader has resigned. Its first choice does not wait. For the others
+    /// the delay grows with their rank, and has a random part.
+    fn election_delay_ms(&self, cx: &mut Ctx, preferred_candidates: &[BrokerId]) -> u64 {
+        let rank = preferred_candidates.iter().position(|id| *id == self.me).unwrap_or(preferred_candidates.len());
+        if rank == 0 {
+            return 0;
+        }
+
+        let max_ms = self.settings.backoff_max_ms;
+        let doublings = u32::try_from(rank - 1).unwrap_or(u32::MAX).min(BACKOFF_DOUBLINGS_MAX);
+        let rank_delay_ms = ((max_ms / 2) << doublings).min(max_ms);
+        rank_delay_ms + cx.rng.next_below(max_ms)
     }
 
     /// Why a leader's request is refused (`KafkaRaftClient.validateVoterOnlyRequest`).

@@ -5,7 +5,7 @@
 //! that votes.
 //!
 //! If a majority has not fetched for one and a half fetch timeouts, it resigns, because the others may have elected
-//! another leader (`QuorumLeaderState`'s check of the quorum). Fetches without new records wait, and are answered as soon as
+//! another leader (Kafka's check of the quorum). Fetches without new records wait, and are answered as soon as
 //! there are some.
 
 use crate::controller::record::MetadataRecord;
@@ -69,9 +69,11 @@ pub struct QuorumReplicaDescription {
     pub last_caught_up: Option<Instant>,
 }
 
+/// What the leader knows of a voter or an observer from its fetches.
 #[derive(Debug, Clone)]
 struct QuorumReplicaProgress {
     directory: DirectoryId,
+    /// It has everything before this offset on its disk.
     end_offset: i64,
     last_fetch: Instant,
     last_caught_up: Option<Instant>,
@@ -79,6 +81,7 @@ struct QuorumReplicaProgress {
     leader_end: i64,
 }
 
+/// A fetch that waits for new records, at most until its deadline.
 #[derive(Debug, Clone)]
 struct ParkedQuorumFetch {
     correlation_id: u64,
@@ -86,11 +89,19 @@ struct ParkedQuorumFetch {
     deadline: Instant,
 }
 
+/// The records of a batch that the leader has appended.
+#[derive(Debug, Clone)]
+struct CachedBatch {
+    base_offset: i64,
+    records: Vec<MetadataRecord>,
+}
+
 /// The state of the quorum's leader.
 #[derive(Debug, Clone)]
 pub(super) struct QuorumLeaderState {
     /// The offset of the LeaderChange record.
     pub(super) epoch_start: i64,
+    /// When it became the leader.
     since: Instant,
     progress: BTreeMap<BrokerId, QuorumReplicaProgress>,
     /// One Fetch per replica: a new request replaces the last one.
@@ -100,7 +111,7 @@ pub(super) struct QuorumLeaderState {
     /// The snapshot that replicas fetch in parts.
     pub(super) served_snapshot: Option<(SnapshotId, Bytes)>,
     /// Appended records that are not applied yet, by first offset, so that they are not read again.
-    unapplied: VecDeque<(i64, Vec<MetadataRecord>)>,
+    unapplied: VecDeque<CachedBatch>,
 }
 
 impl QuorumLeaderState {
@@ -116,12 +127,12 @@ impl QuorumLeaderState {
         }
     }
 
-    /// The records of a batch that is committed, if they were kept.
-    pub(super) fn take_cached_records(&mut self, first: i64) -> Option<Vec<MetadataRecord>> {
-        while self.unapplied.front().is_some_and(|(offset, _)| *offset <= first) {
-            let (offset, records) = self.unapplied.pop_front()?;
-            if offset == first {
-                return Some(records);
+    /// The records of a committed batch, if they were kept. Those of earlier batches are dropped.
+    pub(super) fn take_cached_records(&mut self, base_offset: i64) -> Option<Vec<MetadataRecord>> {
+        while self.unapplied.front().is_some_and(|batch| batch.base_offset <= base_offset) {
+            let batch = self.unapplied.pop_front()?;
+            if batch.base_offset == base_offset {
+                return Some(batch.records);
             }
         }
         None
@@ -132,6 +143,7 @@ impl QuorumLeaderState {
         self.progress.get(&voter).filter(|progress| progress.directory == directory)
     }
 
+    /// When a voter fetched last, or else when this leadership began.
     fn last_contact(&self, voter: BrokerId, directory: DirectoryId) -> Instant {
         self.voter_progress(voter, directory).map_or(self.since, |progress| progress.last_fetch)
     }
@@ -161,12 +173,15 @@ impl QuorumLeaderState {
     /// A replica has everything before `offset` on its disk (`LeaderState.updateReplicaState`).
     fn record_fetch(&mut self, from: BrokerId, directory: DirectoryId, offset: i64, now: Instant, leader_end: i64) {
         let before = self.progress.get(&from).filter(|progress| progress.directory == directory);
+
+        // A replica that has reached the log end of its previous fetch was caught up at the time of that fetch.
         let caught_up = match before {
             _ if offset >= leader_end => Some(now),
             Some(before) if offset >= before.leader_end => before.last_caught_up.max(Some(before.last_fetch)),
             Some(before) => before.last_caught_up,
             None => None,
         };
+
         // A delayed request does not lower the offset: within an epoch a follower does not lose what it has
         // acknowledged.
         let end_offset = before.map_or(offset, |before| before.end_offset.max(offset));
@@ -177,11 +192,12 @@ impl QuorumLeaderState {
 
     /// The offset that a majority of the voters has on the disk.
     fn majority_end_offset(&self, me: BrokerId, persisted_end: i64, voters: &VoterSetHistory) -> i64 {
-        let end_of = |(id, directory): (&BrokerId, &DirectoryId)| match *id == me {
-            true => persisted_end,
-            false => self.voter_progress(*id, *directory).map_or(0, |progress| progress.end_offset),
-        };
-        let mut ends: Vec<i64> = voters.current().iter().map(end_of).collect();
+        let mut ends = Vec::with_capacity(voters.current().len());
+        for (&id, &directory) in voters.current() {
+            let acknowledged_end = self.voter_progress(id, directory).map_or(0, |progress| progress.end_offset);
+            ends.push(if id == me { persisted_end } else { acknowledged_end });
+        }
+
         ends.sort_unstable_by_key(|end| Reverse(*end));
         ends[voters.majority_size() - 1]
     }
@@ -191,8 +207,11 @@ impl QuorumLeaderState {
         let others = voters.current().iter().filter(|(id, _)| **id != me);
         let mut contacts: Vec<Instant> = others.map(|(id, directory)| self.last_contact(*id, *directory)).collect();
         contacts.sort_unstable_by_key(|at| Reverse(*at));
-        let needed = voters.majority_size().checked_sub(2)?;
-        Some(contacts.get(needed)?.plus_millis(settings.check_quorum_timeout_ms()))
+
+        // The leader is part of the majority itself. Of the others that it needs, the one with the oldest contact decides.
+        let others_needed = voters.majority_size() - 1;
+        let oldest_needed_contact = contacts.get(others_needed.checked_sub(1)?)?;
+        Some(oldest_needed_contact.plus_millis(settings.check_quorum_timeout_ms()))
     }
 
     /// The timer for [`QuorumLeaderState::resigns_at`].
@@ -212,16 +231,20 @@ impl QuorumLeaderState {
         latest.plus_millis((settings.fetch_timeout_ms / 2).max(1))
     }
 
+    /// The earliest of its timers: a parked fetch, its resignation, or an announcement of its epoch.
     pub(super) fn next_wake(&self, me: BrokerId, voters: &VoterSetHistory, settings: &QuorumConfig) -> Option<Wake> {
         let parked = self.parked.values().map(|parked| parked.deadline).min();
         let parked = parked.map(|at| Wake { at, reason: "answers an idle metadata fetch" });
         let check_quorum_timer = self.resignation_timer(me, voters, settings);
+
         let others = voters.current().iter().filter(|(id, _)| **id != me);
         let announcement = others.map(|(id, directory)| self.next_begin_epoch_at(*id, *directory, settings)).min();
         let announcement = announcement.map(|at| Wake { at, reason: "announces its epoch to a voter" });
+
         Wake::earlier(parked, Wake::earlier(check_quorum_timer, announcement))
     }
 
+    /// For each replica that has fetched: its id, its log end offset, and the time of its last fetch.
     pub(super) fn follower_progress(&self) -> Vec<(BrokerId, i64, Instant)> {
         self.progress.iter().map(|(id, progress)| (*id, progress.end_offset, progress.last_fetch)).collect()
     }
@@ -230,10 +253,11 @@ impl QuorumLeaderState {
     pub(super) fn preferred_successors(&self, me: BrokerId, voters: &VoterSetHistory) -> Vec<BrokerId> {
         let end_of =
             |id: BrokerId, directory| self.voter_progress(id, directory).map_or(-1, |progress| progress.end_offset);
-        let others = voters.current().iter().filter(|(id, _)| **id != me);
-        let mut others: Vec<_> = others.map(|(id, directory)| (Reverse(end_of(*id, *directory)), *id)).collect();
-        others.sort_unstable();
-        others.into_iter().map(|(_, id)| id).collect()
+
+        // The sort is stable, so voters that are equally far stay in order of id.
+        let mut others: Vec<_> = voters.current().iter().filter(|(id, _)| **id != me).collect();
+        others.sort_by_key(|&(id, directory)| Reverse(end_of(*id, *directory)));
+        others.into_iter().map(|(id, _)| *id).collect()
     }
 }
 
@@ -256,33 +280,37 @@ impl Quorum {
         if !self.is_leader() {
             return Err(NotQuorumLeaderError { leader: self.leader(), epoch: self.epoch() });
         }
+
         let first = self.log.end_offset();
         let batch = log::encode_metadata_batch(first, self.epoch(), cx.wall.0, records);
-        let change = last_voter_change(&batch).expect("a batch that was just written is readable");
+        let voter_change = last_voter_change(&batch).expect("a batch that was just written is readable");
         let sync = self.requires_fsync();
         self.log.append(cx, batch, sync);
         self.recent_records.add(first, self.epoch(), records);
-        if let Some(change) = change {
+
+        // A change of the voters counts as soon as it is in the log, committed or not.
+        if let Some(change) = voter_change {
             let is_changed = change.voters != *self.voters.current();
             self.voters.push(change);
             if is_changed {
                 self.on_voters_changed(cx);
             }
         }
+
         self.complete_parked_fetches(cx);
         Ok(first..self.log.end_offset())
     }
 
     /// Keeps the records that were appended at an offset until they are committed, so that they are not read again.
-    pub(crate) fn cache_records(&mut self, first: i64, records: Vec<MetadataRecord>) {
+    pub(crate) fn cache_records(&mut self, base_offset: i64, records: Vec<MetadataRecord>) {
         if let QuorumRoleState::Leader(leader) = &mut self.role {
-            leader.unapplied.push_back((first, records));
+            leader.unapplied.push_back(CachedBatch { base_offset, records });
         }
     }
 
     /// Starts or continues to replace a voter's log directory by its new one (KIP-853): removes the old one first, and
     /// adds the new one when that is committed. The leader does so by itself when a wiped voter has fetched the
-    /// complete log.
+    /// complete log. Returns the offset of the record.
     ///
     /// # Errors
     /// If this cannot be done, or not now; nothing is changed then.
@@ -293,6 +321,7 @@ impl Quorum {
         directory: DirectoryId,
     ) -> Result<i64, VoterChangeError> {
         let leader = self.check_voter_change_allowed()?;
+
         let mut voters = self.voters.current().clone();
         match voters.get(&voter) {
             Some(current) if *current == directory => return Err(VoterChangeError::NoChange),
@@ -300,15 +329,17 @@ impl Quorum {
             None if self.is_initial_voter(voter) => voters.insert(voter, directory),
             None => return Err(VoterChangeError::NoSuchVoter),
         };
-        let has_committed = |progress: &&QuorumReplicaProgress| {
+
+        let is_caught_up = leader.voter_progress(voter, directory).is_some_and(|progress| {
             progress.end_offset >= self.high_watermark && progress.last_caught_up >= Some(progress.last_fetch)
-        };
-        if leader.voter_progress(voter, directory).filter(has_committed).is_none() {
+        });
+        if !is_caught_up {
             return Err(VoterChangeError::NotCaughtUp);
         }
         if self.count_live_voters_except(leader, voter, cx.now) < self.voters.majority_size() {
             return Err(VoterChangeError::NoIntactMajority);
         }
+
         self.append_voters(cx, voters)
     }
 
@@ -342,17 +373,20 @@ impl Quorum {
         if !self.voters.is_voter(voter, directory) {
             return Err(VoterChangeError::NoSuchVoter);
         }
+
         let mut voters = self.voters.current().clone();
         voters.remove(&voter);
         if voters.is_empty() {
             return Err(VoterChangeError::LastVoter);
         }
-        if self.count_live_voters_except(leader, voter, cx.now) <= voters.len() / 2 {
+        let remaining_majority = voters.len() / 2 + 1;
+        if self.count_live_voters_except(leader, voter, cx.now) < remaining_majority {
             return Err(VoterChangeError::NoIntactMajority);
         }
         if voter == self.me {
             return Err(VoterChangeError::IsLeader);
         }
+
         self.append_voters(cx, voters)
     }
 
@@ -369,14 +403,16 @@ impl Quorum {
     /// How many voters except one have fetched recently, with the directory that votes.
     fn count_live_voters_except(&self, leader: &QuorumLeaderState, voter: BrokerId, now: Instant) -> usize {
         let check_quorum_timeout_ms = self.settings.check_quorum_timeout_ms();
-        let is_intact = |id: BrokerId, directory: DirectoryId| {
-            let progress = leader.voter_progress(id, directory);
-            id == self.me || progress.is_some_and(|p| now < p.last_fetch.plus_millis(check_quorum_timeout_ms))
-        };
+        let is_recent =
+            |progress: &QuorumReplicaProgress| now < progress.last_fetch.plus_millis(check_quorum_timeout_ms);
+        let is_live =
+            |id: BrokerId, directory| id == self.me || leader.voter_progress(id, directory).is_some_and(is_recent);
+
         let others = self.voters.current().iter().filter(|(id, _)| **id != voter);
-        others.filter(|(id, directory)| is_intact(**id, **directory)).count()
+        others.filter(|(id, directory)| is_live(**id, **directory)).count()
     }
 
+    /// Appends a record with the new voters, and returns its offset.
     fn append_voters(&mut self, cx: &mut Ctx, voters: VoterSet) -> Result<i64, VoterChangeError> {
         let appended = self.append(cx, &[MetadataRecord::Voters { voters }]);
         appended.map(|offsets| offsets.start).map_err(|_| VoterChangeError::NotLeader)
@@ -395,6 +431,7 @@ impl Quorum {
                 last_caught_up: progress.and_then(|progress| progress.last_caught_up),
             }
         };
+
         let own = QuorumReplicaDescription {
             broker: self.me,
             directory: self.directory,
@@ -405,6 +442,7 @@ impl Quorum {
         let voters = self.voters.current().iter();
         let voters =
             voters.map(|(id, directory)| if *id == self.me { own } else { replica(*id, *directory) }).collect();
+
         let observers = leader
             .progress
             .iter()
@@ -412,27 +450,30 @@ impl Quorum {
             .filter(|(_, progress)| now < progress.last_fetch.plus_millis(OBSERVER_SESSION_TIMEOUT_MS))
             .map(|(id, progress)| replica(*id, progress.directory))
             .collect();
+
         let epoch = self.epoch();
         let high_watermark = self.high_watermark;
         Some(QuorumDescription { leader: self.me, epoch, high_watermark, voters, observers })
     }
 
+    /// Begins its epoch after a won election: writes the epoch's first record, and announces the epoch to the voters.
     pub(super) fn become_leader(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let epoch = self.epoch();
         self.failed_elections = 0;
         self.election.leader = Some(self.me);
         self.write_election_state(cx);
         self.accept_loss_as_leader(cx);
-        self.transition_to(
-            cx,
-            QuorumRoleState::Leader(QuorumLeaderState::new(self.log.end_offset(), cx.now)),
-            "majority of votes",
-        );
+
+        let leader = QuorumLeaderState::new(self.log.end_offset(), cx.now);
+        self.transition_to(cx, QuorumRoleState::Leader(leader), "majority of votes");
+
+        // Records of earlier epochs are committed only together with one of this epoch (Raft §5.4.2).
         let mut records = vec![MetadataRecord::LeaderChange { leader: self.me, epoch }];
         if !self.voters.has_voters_record() {
             records.push(MetadataRecord::Voters { voters: self.voters.current().clone() });
         }
         self.append(cx, &records).expect("it leads");
+
         for voter in self.other_voters() {
             self.send_begin_epoch(cx, rpc, voter);
         }
@@ -447,22 +488,30 @@ impl Quorum {
         }
     }
 
+    /// Resigns if a majority is silent. Otherwise it announces its epoch to silent voters, and answers the parked
+    /// fetches that are due.
     pub(super) fn run_leader_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Leader(leader) = &self.role else { return };
         if leader.resigns_at(self.me, &self.voters, &self.settings).is_some_and(|at| cx.now >= at) {
             self.become_resigned(cx, rpc, "a majority is silent");
             return;
         }
-        let is_due = |(id, directory): &(&BrokerId, &DirectoryId)| {
-            **id != self.me && cx.now >= leader.next_begin_epoch_at(**id, **directory, &self.settings)
-        };
-        let silent: Vec<BrokerId> = self.voters.current().iter().filter(is_due).map(|(id, _)| *id).collect();
+
+        let mut silent = Vec::new();
+        for (&voter, &directory) in self.voters.current() {
+            if voter != self.me && cx.now >= leader.next_begin_epoch_at(voter, directory, &self.settings) {
+                silent.push(voter);
+            }
+        }
         for voter in silent {
             self.send_begin_epoch(cx, rpc, voter);
         }
+
         self.complete_parked_fetches(cx);
     }
 
+    /// Records how far a replica's log reaches, commits what that allows, and answers its fetch now or when there is
+    /// something new.
     pub(super) fn on_fetch_request(
         &mut self,
         cx: &mut Ctx,
@@ -473,43 +522,46 @@ impl Quorum {
         let error = self.validate_leader_only_request(request.epoch);
         if !error.is_none() || request.replica != from {
             let error = if error.is_none() { ErrorCode::InvalidRequest } else { error };
-            RpcTracker::send_response(
-                cx,
-                from,
-                correlation_id,
-                PeerResponse::QuorumFetch(self.empty_fetch_response(error)),
-            );
+            let response = PeerResponse::QuorumFetch(self.empty_fetch_response(error));
+            RpcTracker::send_response(cx, from, correlation_id, response);
             return;
         }
-        let is_valid = self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch)
-            == QuorumFetchOffsetValidation::Valid;
-        let end = self.log.end_offset();
-        let wait_ms = u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms);
+
+        let validation = self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch);
+        let is_valid = validation == QuorumFetchOffsetValidation::Valid;
+        let log_end = self.log.end_offset();
         let directory = request.directory;
         let is_recovering = request.is_in_doubt;
-        // Its recovery ends with a record written after its request.
-        let awaits_record = is_valid && is_recovering && request.fetch_offset == end && self.high_watermark == end;
+        // A voter's recovery ends with a record that is written after its request, and an idle log would get none.
+        let is_log_idle = request.fetch_offset == log_end && self.high_watermark == log_end;
+        let awaits_record = is_valid && is_recovering && is_log_idle;
+
         let QuorumRoleState::Leader(leader) = &mut self.role else { return };
         if is_recovering {
-            leader.reset_progress(from, directory, cx.now, end);
+            leader.reset_progress(from, directory, cx.now, log_end);
         } else if is_valid {
-            leader.record_fetch(from, directory, request.fetch_offset, cx.now, end);
+            leader.record_fetch(from, directory, request.fetch_offset, cx.now, log_end);
         } else {
-            leader.record_invalid_fetch(from, directory, cx.now, end);
+            leader.record_invalid_fetch(from, directory, cx.now, log_end);
         }
-        leader
-            .parked
-            .insert(from, ParkedQuorumFetch { correlation_id, request, deadline: cx.now.plus_millis(wait_ms) });
+
+        // Every fetch is parked first. One that need not wait is answered before this function returns.
+        let wait_ms = u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms);
+        let deadline = cx.now.plus_millis(wait_ms);
+        leader.parked.insert(from, ParkedQuorumFetch { correlation_id, request, deadline });
+
         if awaits_record {
             // The role was just checked.
             let _ = self.append(cx, &[MetadataRecord::NoOp]);
         } else if is_valid && !is_recovering {
             self.advance_high_watermark(cx);
-            if self.is_initial_voter(from) && !self.voters.is_voter(from, directory) {
+            let awaits_readmission = self.is_initial_voter(from) && !self.voters.is_voter(from, directory);
+            if awaits_readmission {
                 // If this is refused, the next fetch tries again.
                 let _ = self.replace_voter_directory(cx, from, directory);
             }
         }
+
         self.complete_parked_fetches(cx);
     }
 
@@ -517,10 +569,11 @@ impl Quorum {
     pub(super) fn advance_high_watermark(&mut self, cx: &mut Ctx) {
         let QuorumRoleState::Leader(leader) = &self.role else { return };
         let end = leader.majority_end_offset(self.me, self.log.persisted_end(), &self.voters);
-        let is_own = end > leader.epoch_start || cx.has_mutant(Mutant::FormerEpochCommitted);
-        if end <= self.high_watermark || !is_own {
+        let includes_own_epoch = end > leader.epoch_start || cx.has_mutant(Mutant::FormerEpochCommitted);
+        if end <= self.high_watermark || !includes_own_epoch {
             return;
         }
+
         self.high_watermark = end;
         cx.emit(EventKind::MetadataCommitted { offset: end });
         self.complete_parked_fetches(cx);
@@ -533,16 +586,17 @@ impl Quorum {
         for from in waiting {
             let QuorumRoleState::Leader(leader) = &self.role else { return };
             let parked = &leader.parked[&from];
-            let is_over = cx.now >= parked.deadline;
+            let has_timed_out = cx.now >= parked.deadline;
             let response = match self.try_build_fetch_response(cx, &parked.request) {
                 Ok(Some(response)) => response,
-                Ok(None) if is_over => self.empty_fetch_response(ErrorCode::None),
+                Ok(None) if has_timed_out => self.empty_fetch_response(ErrorCode::None),
                 Ok(None) => continue,
                 Err(failure) => {
                     self.failure = Some(failure);
                     self.empty_fetch_response(ErrorCode::KafkaStorageError)
                 }
             };
+
             if let QuorumRoleState::Leader(leader) = &mut self.role {
                 let parked = leader.parked.remove(&from).expect("it waited");
                 RpcTracker::send_response(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
@@ -567,6 +621,7 @@ impl Quorum {
                 response.batches =
                     cx.log_reader().read(LogId::METADATA, request.fetch_offset, self.settings.fetch_max_bytes)?;
             }
+            // There are no new records, but the replica has to learn of the new high watermark.
             QuorumFetchOffsetValidation::Valid if request.high_watermark < self.high_watermark => {}
             QuorumFetchOffsetValidation::Valid => return Ok(None),
         }

@@ -33,6 +33,20 @@ pub(super) enum QuorumFetchOffsetValidation {
     NeedsSnapshot,
 }
 
+/// A leader epoch in the log.
+#[derive(Debug, Clone, Copy)]
+struct EpochStart {
+    epoch: i32,
+    first_offset: i64,
+}
+
+/// A log end offset that is safe when the persist with this sequence number is complete.
+#[derive(Debug, Clone, Copy)]
+struct UnpersistedEnd {
+    seq: u64,
+    end: i64,
+}
+
 /// The metadata log's bounds, epochs and persisted end. The batches are in the store.
 #[derive(Debug, Clone)]
 pub(super) struct MetadataLog {
@@ -40,11 +54,11 @@ pub(super) struct MetadataLog {
     end: i64,
     persisted_end: i64,
     /// Epochs and their first offsets. If `start` is above 0, the first is that of the record before `start`.
-    epochs: Vec<(i32, i64)>,
+    epochs: Vec<EpochStart>,
     /// Ends of the log that become safe with a persist, in order of sequence number.
-    unpersisted: VecDeque<(u64, i64)>,
+    unpersisted: VecDeque<UnpersistedEnd>,
     /// Bytes appended since the last snapshot.
-    bytes: u64,
+    bytes_since_snapshot: u64,
     /// Completes what a crash interrupted, or creates the log.
     repair_op: Option<StorageOp>,
 }
@@ -57,64 +71,81 @@ impl MetadataLog {
         snapshots: &[SnapshotId],
         limit: i64,
     ) -> Result<(MetadataLog, Vec<VoterSetChange>), LogReadError> {
-        let latest = snapshots.last().copied();
-        let info = read.log_summaries().into_iter().find(|info| info.log == LogId::METADATA);
-        let Some(mut info) = info else {
+        let summary = read.log_summaries().into_iter().find(|summary| summary.log == LogId::METADATA);
+        let Some(summary) = summary else {
             let log = LogId::METADATA;
             let create = StorageOp::CreateLog { log, partition: PartitionId::METADATA, topic: TOPIC.to_owned() };
             return Ok((MetadataLog::empty(Some(create)), Vec::new()));
         };
-        let is_truncated = limit < info.end_offset;
-        info.end_offset = info.end_offset.min(limit);
-        if let Some(snapshot) =
-            latest.filter(|snapshot| !(info.start_offset..=info.end_offset).contains(&snapshot.end_offset))
-        {
+        let start = summary.start_offset;
+        let end = summary.end_offset.min(limit);
+
+        // A log that does not connect to the latest snapshot starts again at the end of that snapshot.
+        let latest = snapshots.last().copied();
+        if let Some(snapshot) = latest.filter(|snapshot| !(start..=end).contains(&snapshot.end_offset)) {
             return Ok((MetadataLog::from_snapshot(snapshot), Vec::new()));
         }
-        if latest.is_none() && info.start_offset > 0 {
+        if latest.is_none() && start > 0 {
             // The snapshot that it starts at is lost: others have one.
             let reset = StorageOp::Reset { log: LogId::METADATA, offset: 0 };
             return Ok((MetadataLog::empty(Some(reset)), Vec::new()));
         }
-        let cut = is_truncated.then_some(StorageOp::Truncate { log: LogId::METADATA, end_offset: info.end_offset });
-        let mut log = MetadataLog::empty(cut);
-        log.start = info.start_offset;
-        log.end = info.end_offset;
-        if let Some(base) = snapshots.iter().find(|snapshot| snapshot.end_offset == log.start) {
-            log.epochs.push((base.epoch, base.end_offset));
+
+        let is_truncated = end < summary.end_offset;
+        let truncation = is_truncated.then_some(StorageOp::Truncate { log: LogId::METADATA, end_offset: end });
+        let mut log = MetadataLog::empty(truncation);
+        log.start = start;
+        log.end = end;
+        // Records that a crashed process had not synced are readable, but not safe until the first persist.
+        log.persisted_end = start;
+        if let Some(base) = snapshots.iter().find(|snapshot| snapshot.end_offset == start) {
+            log.epochs.push(EpochStart { epoch: base.epoch, first_offset: base.end_offset });
         }
-        let mut controls = Vec::new();
-        let start = log.start;
-        let end = log.end;
-        let mut visit = |header: &BatchHeader| {
-            if header.next_offset() > end {
-                return ControlFlow::Break(());
-            }
-            log.assign_epoch(header.leader_epoch, header.base_offset);
-            if header.next_offset() > latest.map_or(0, |snapshot| snapshot.end_offset) {
-                log.bytes += batch_size(header);
-            }
-            if header.is_control() {
-                controls.push(header.base_offset);
-            }
-            // The batches after it may be unreadable.
-            if header.next_offset() == end { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        };
-        if start < end {
-            read.scan_headers(LogId::METADATA, start, &mut visit)?;
-        }
+
+        // If the log has another epoch at the end of the snapshot, it has diverged from what is committed.
+        let snapshot_end = latest.map_or(0, |snapshot| snapshot.end_offset);
+        let control_offsets = log.scan_batches(read, snapshot_end)?;
         if let Some(snapshot) = latest.filter(|snapshot| log.epoch_before(snapshot.end_offset) != snapshot.epoch) {
             return Ok((MetadataLog::from_snapshot(snapshot), Vec::new()));
         }
+
         let mut changes = Vec::new();
-        for offset in controls {
+        for offset in control_offsets {
+            // The first batch is returned whatever its size, so a limit of one byte reads only that one.
             for batch in read.read(LogId::METADATA, offset, 1)? {
                 changes.extend(last_voter_change(&batch)?);
             }
         }
-        // Records that a crashed process had not synced are readable, but not safe until the first persist.
-        log.persisted_end = log.start;
         Ok((log, changes))
+    }
+
+    /// Reads the headers between the log's bounds, for its epochs and its size after `snapshot_end`. Returns the offsets
+    /// of the control batches.
+    fn scan_batches(&mut self, read: &dyn LogReader, snapshot_end: i64) -> Result<Vec<i64>, LogReadError> {
+        let start = self.start;
+        let end = self.end;
+        let mut control_offsets = Vec::new();
+        let mut visit = |header: &BatchHeader| {
+            if header.next_offset() > end {
+                return ControlFlow::Break(());
+            }
+
+            self.assign_epoch(header.leader_epoch, header.base_offset);
+            if header.next_offset() > snapshot_end {
+                self.bytes_since_snapshot += batch_size(header);
+            }
+            if header.is_control() {
+                control_offsets.push(header.base_offset);
+            }
+
+            // The batches after the end may be unreadable.
+            if header.next_offset() == end { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        };
+
+        if start < end {
+            read.scan_headers(LogId::METADATA, start, &mut visit)?;
+        }
+        Ok(control_offsets)
     }
 
     /// The log after a crash between the arrival of a snapshot and the reset of the log to its end.
@@ -132,7 +163,7 @@ impl MetadataLog {
             persisted_end: 0,
             epochs: Vec::new(),
             unpersisted: VecDeque::new(),
-            bytes: 0,
+            bytes_since_snapshot: 0,
             repair_op,
         }
     }
@@ -159,37 +190,41 @@ impl MetadataLog {
 
     /// The epoch of the last record; 0 if there never was one.
     pub(super) fn last_epoch(&self) -> i32 {
-        self.epochs.last().map_or(0, |&(epoch, _)| epoch)
+        self.epochs.last().map_or(0, |entry| entry.epoch)
     }
 
     /// The newest epochs in it, each with its first offset; if the log starts above 0, the first may begin before it.
-    pub(super) fn epoch_start_offsets(&self, count: usize) -> &[(i32, i64)] {
-        &self.epochs[self.epochs.len().saturating_sub(count)..]
+    pub(super) fn epoch_start_offsets(&self, count: usize) -> Vec<(i32, i64)> {
+        let newest = &self.epochs[self.epochs.len().saturating_sub(count)..];
+        newest.iter().map(|entry| (entry.epoch, entry.first_offset)).collect()
     }
 
     /// Bytes appended since the last snapshot.
     pub(super) fn bytes_since_snapshot(&self) -> u64 {
-        self.bytes
+        self.bytes_since_snapshot
     }
 
     /// The epoch of the record before an offset; 0 at the very beginning.
     pub(super) fn epoch_before(&self, offset: i64) -> i32 {
-        let below = self.epochs.partition_point(|&(_, first)| first < offset);
-        let base =
-            self.epochs.first().filter(|_| offset <= self.start && self.start > 0).map_or(0, |&(epoch, _)| epoch);
-        below.checked_sub(1).map_or(base, |at| self.epochs[at].0)
+        let earlier_count = self.epochs.partition_point(|entry| entry.first_offset < offset);
+        if let Some(entry) = self.epochs[..earlier_count].last() {
+            return entry.epoch;
+        }
+
+        // The record before the log's start is in a snapshot, whose epoch is the first entry.
+        let is_in_snapshot = offset <= self.start && self.start > 0;
+        self.epochs.first().filter(|_| is_in_snapshot).map_or(0, |entry| entry.epoch)
     }
 
     /// The end of the largest epoch not above the requested one.
     pub(super) fn end_offset_for_epoch(&self, epoch: i32) -> EpochEnd {
-        let above = self.epochs.partition_point(|&(known, _)| known <= epoch);
-        match above.checked_sub(1) {
-            Some(at) => {
-                let end_offset = self.epochs.get(above).map_or(self.end, |&(_, first)| first);
-                EpochEnd { epoch: self.epochs[at].0, end_offset }
-            }
-            None => EpochEnd { epoch: 0, end_offset: self.start },
-        }
+        let next_index = self.epochs.partition_point(|entry| entry.epoch <= epoch);
+        let Some(found) = self.epochs[..next_index].last() else {
+            return EpochEnd { epoch: 0, end_offset: self.start };
+        };
+
+        let end_offset = self.epochs.get(next_index).map_or(self.end, |next| next.first_offset);
+        EpochEnd { epoch: found.epoch, end_offset }
     }
 
     /// Validates the position of a fetcher whose last record has `last_epoch`
@@ -199,17 +234,19 @@ impl MetadataLog {
             return QuorumFetchOffsetValidation::NeedsSnapshot;
         }
         if fetch_offset == self.start {
-            let is_same = self.start == 0 || self.epoch_before(self.start) == last_epoch;
-            return if is_same {
+            let matches_snapshot = self.start == 0 || self.epoch_before(self.start) == last_epoch;
+            return if matches_snapshot {
                 QuorumFetchOffsetValidation::Valid
             } else {
                 QuorumFetchOffsetValidation::NeedsSnapshot
             };
         }
+
         let ours = self.end_offset_for_epoch(last_epoch);
+        let diverges_in_snapshot = ours.end_offset < self.start || (ours.end_offset == self.start && self.start > 0);
         if ours.epoch == last_epoch && ours.end_offset >= fetch_offset {
             QuorumFetchOffsetValidation::Valid
-        } else if ours.end_offset < self.start || (ours.end_offset == self.start && self.start > 0) {
+        } else if diverges_in_snapshot {
             QuorumFetchOffsetValidation::NeedsSnapshot
         } else {
             QuorumFetchOffsetValidation::Diverging(ours)
@@ -240,9 +277,11 @@ impl MetadataLog {
         let header = batch.header;
         assert_eq!(header.base_offset, self.end, "a batch of the metadata log follows the one before");
         assert!(header.leader_epoch >= self.last_epoch(), "epochs of the metadata log do not fall");
+
         self.assign_epoch(header.leader_epoch, header.base_offset);
         self.end = header.next_offset();
-        self.bytes += batch_size(&header);
+        self.bytes_since_snapshot += batch_size(&header);
+
         write_storage_op(cx, StorageOp::Append { log: LogId::METADATA, batch }, sync);
         self.track_pending_write(cx);
     }
@@ -250,14 +289,18 @@ impl MetadataLog {
     /// Removes everything from an offset on.
     pub(super) fn truncate(&mut self, cx: &mut Ctx, end: i64, sync: bool) {
         assert!((self.start..self.end).contains(&end), "truncation to {end} of {}..{}", self.start, self.end);
+
         self.end = end;
         self.persisted_end = self.persisted_end.min(end);
-        let base = usize::from(self.start > 0).min(self.epochs.len());
-        let retained = base + self.epochs[base..].partition_point(|&(_, first)| first < end);
-        self.epochs.truncate(retained);
-        for (_, unpersisted) in &mut self.unpersisted {
-            *unpersisted = end.min(*unpersisted);
+        for pending in &mut self.unpersisted {
+            pending.end = pending.end.min(end);
         }
+
+        // The epoch of the snapshot that the log starts at stays, even if no record does.
+        let snapshot_entries = usize::from(self.start > 0).min(self.epochs.len());
+        let log_entries = self.epochs[snapshot_entries..].partition_point(|entry| entry.first_offset < end);
+        self.epochs.truncate(snapshot_entries + log_entries);
+
         write_storage_op(cx, StorageOp::Truncate { log: LogId::METADATA, end_offset: end }, sync);
         self.track_pending_write(cx);
     }
@@ -267,11 +310,13 @@ impl MetadataLog {
         let start = snapshot.end_offset;
         assert!((self.start..=self.end).contains(&start), "a snapshot ends within the log");
         assert_eq!(self.epoch_before(start), snapshot.epoch, "a snapshot's epoch is that of the log");
-        self.epochs.retain(|&(epoch, first)| first >= start && epoch > snapshot.epoch);
-        self.epochs.insert(0, (snapshot.epoch, start));
+
+        self.epochs.retain(|entry| entry.first_offset >= start && entry.epoch > snapshot.epoch);
+        self.epochs.insert(0, EpochStart { epoch: snapshot.epoch, first_offset: start });
         self.start = start;
         self.persisted_end = self.persisted_end.max(start);
-        self.bytes = 0;
+        self.bytes_since_snapshot = 0;
+
         write_storage_op(cx, StorageOp::Trim { log: LogId::METADATA, start_offset: start }, sync);
         self.track_pending_write(cx);
     }
@@ -283,44 +328,48 @@ impl MetadataLog {
         self.track_pending_write(cx);
     }
 
+    /// Makes this an empty log at the end of a snapshot, without a write to the store.
     fn reset_offsets_and_epochs(&mut self, snapshot: SnapshotId) {
         self.start = snapshot.end_offset;
         self.end = snapshot.end_offset;
-        self.epochs = vec![(snapshot.epoch, snapshot.end_offset)];
+        self.epochs = vec![EpochStart { epoch: snapshot.epoch, first_offset: snapshot.end_offset }];
+        self.bytes_since_snapshot = 0;
+
         // Earlier writes do not make this start safe: its own step does.
-        for (_, unpersisted) in &mut self.unpersisted {
-            *unpersisted = snapshot.end_offset;
+        for pending in &mut self.unpersisted {
+            pending.end = snapshot.end_offset;
         }
         self.persisted_end = snapshot.end_offset;
-        self.bytes = 0;
     }
 
-    /// A persist is complete.
+    /// Advances the persisted end over all writes up to the sequence number `seq`.
     pub(super) fn on_persisted(&mut self, seq: u64) {
-        while let Some(&(covered, end)) = self.unpersisted.front()
-            && covered <= seq
+        while let Some(&pending) = self.unpersisted.front()
+            && pending.seq <= seq
         {
             self.unpersisted.pop_front();
-            self.persisted_end = self.persisted_end.max(end);
+            self.persisted_end = self.persisted_end.max(pending.end);
         }
     }
 
-    fn assign_epoch(&mut self, epoch: i32, first: i64) {
+    /// Notes where an epoch starts, if it is above the last one.
+    fn assign_epoch(&mut self, epoch: i32, first_offset: i64) {
         if self.last_epoch() < epoch {
-            self.epochs.push((epoch, first));
+            self.epochs.push(EpochStart { epoch, first_offset });
         }
     }
 
+    /// Notes that the current log end becomes safe with the persist of this step.
     fn track_pending_write(&mut self, cx: &Ctx) {
         let seq = cx.persist_seq();
-        match self.unpersisted.back_mut().filter(|(last, _)| *last == seq) {
-            Some((_, end)) => *end = self.end,
-            None => self.unpersisted.push_back((seq, self.end)),
+        match self.unpersisted.back_mut().filter(|last| last.seq == seq) {
+            Some(last) => last.end = self.end,
+            None => self.unpersisted.push_back(UnpersistedEnd { seq, end: self.end }),
         }
     }
 }
 
-fn write_storage_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
+pub(super) fn write_storage_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
     if sync { cx.write_synced(op) } else { cx.write(op) }
 }
 
@@ -340,21 +389,20 @@ pub(super) fn encode_metadata_batch(base_offset: i64, epoch: i32, timestamp: i64
     if records.iter().any(is_control) {
         builder = builder.mark_control();
     }
+
     for record in records {
         builder.push(timestamp, None, Some(&record::encode(record)), &[]);
     }
     builder.build().expect("an uncompressed batch of at least one record")
 }
 
+/// The metadata records of a batch. One that cannot be decoded counts as a failure of the disk.
 pub(super) fn decode_metadata_batch(batch: &Batch) -> Result<Vec<MetadataRecord>, LogReadError> {
     let unreadable = |reason: String| LogReadError::disk_failure(LogId::METADATA, reason);
-    records::decode(batch)
-        .map_err(|error| unreadable(error.to_string()))?
-        .iter()
-        .map(|record| {
-            record::decode(record.value.as_deref().unwrap_or_default()).map_err(|error| unreadable(error.to_string()))
-        })
-        .collect()
+    let stored = records::decode(batch).map_err(|error| unreadable(error.to_string()))?;
+
+    let values = stored.iter().map(|record| record.value.as_deref().unwrap_or_default());
+    values.map(|value| record::decode(value).map_err(|error| unreadable(error.to_string()))).collect()
 }
 
 /// The last change of the voters within a batch.
@@ -362,12 +410,14 @@ pub(super) fn last_voter_change(batch: &Batch) -> Result<Option<VoterSetChange>,
     if !batch.header.is_control() {
         return Ok(None);
     }
-    let changes =
-        (batch.header.base_offset..).zip(decode_metadata_batch(batch)?).filter_map(|(offset, record)| match record {
-            MetadataRecord::Voters { voters } => Some(VoterSetChange { offset, voters }),
-            _ => None,
-        });
-    Ok(changes.last())
+
+    let mut last_change = None;
+    for (offset, record) in (batch.header.base_offset..).zip(decode_metadata_batch(batch)?) {
+        if let MetadataRecord::Voters { voters } = record {
+            last_change = Some(VoterSetChange { offset, voters });
+        }
+    }
+    Ok(last_change)
 }
 
 #[cfg(test)]

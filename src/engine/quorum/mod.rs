@@ -94,6 +94,13 @@ enum SentQuorumRequest {
     Snapshot { epoch: i32 },
 }
 
+/// A request of the quorum that has no result yet.
+#[derive(Debug, Clone, Copy)]
+struct InFlightRequest {
+    to: BrokerId,
+    sent: SentQuorumRequest,
+}
+
 /// The quorum's settings, in milliseconds and bytes.
 #[derive(Debug, Clone, Copy)]
 struct QuorumConfig {
@@ -138,14 +145,17 @@ pub struct Quorum {
     applied: i64,
     /// A snapshot that has to be returned.
     pending_snapshot: Option<MetadataImage>,
-    in_flight: BTreeMap<u64, (BrokerId, SentQuorumRequest)>,
+    /// The pending requests, by id.
+    in_flight: BTreeMap<u64, InFlightRequest>,
     deferred: VecDeque<DeferredPeerResponse>,
     /// Lost elections in a row.
     failed_elections: u32,
     /// The last requested votes and the newest records, for reports.
     vote_decisions: RecentVotes,
     recent_records: RecentMetadataRecords,
+    /// It is in a controlled shutdown, and starts no more elections.
     is_stopping: bool,
+    /// The last failure to read the log for a fetch. A snapshot can replace the unreadable records.
     failure: Option<LogReadError>,
     /// Its disk has lost data that a voter needs.
     recovering: Option<RecoveringVoter>,
@@ -165,23 +175,22 @@ impl Quorum {
         now: Instant,
         rng: &mut Prng,
     ) -> Result<Quorum, LogReadError> {
-        let has_others = config.initial_voters.keys().any(|voter| *voter != config.broker);
-        let RecoveredQuorumState {
-            mut election,
-            snapshots,
-            latest_image: pending_snapshot,
-            log,
-            mut changes,
-            unreadable,
-        } = RecoveredQuorumState::read(read, has_others)?;
+        let has_other_voters = config.initial_voters.keys().any(|voter| *voter != config.broker);
+        let RecoveredQuorumState { mut election, snapshots, latest_image, log, mut changes, unreadable } =
+            RecoveredQuorumState::read(read, has_other_voters)?;
         let recovering = RecoveringVoter::from_losses(losses, unreadable, now);
+
+        // A stored election that is older than the log says nothing about the current epoch.
         if election.epoch < log.last_epoch() {
             election = QuorumElectionState { epoch: log.last_epoch(), ..QuorumElectionState::default() };
         }
-        let committed = pending_snapshot.as_ref().map_or(0, |image| image.end_offset);
+
+        // Only the snapshot is known to be committed. It includes the changes of the voters before its end.
+        let committed = latest_image.as_ref().map_or(0, |image| image.end_offset);
         changes.retain(|change| change.offset >= committed);
-        let voters =
-            VoterSetHistory::new(&config.initial_voters, pending_snapshot.as_ref().map(|image| &image.voters), changes);
+        let snapshot_voters = latest_image.as_ref().map(|image| &image.voters);
+        let voters = VoterSetHistory::new(&config.initial_voters, snapshot_voters, changes);
+
         let cluster = &config.cluster;
         let settings = QuorumConfig {
             election_timeout_ms: cluster.quorum_election_timeout_ms.max(1),
@@ -194,6 +203,7 @@ impl Quorum {
         };
         let role =
             QuorumRoleState::recover(config.broker, &election, &voters, &settings, recovering.is_some(), now, rng);
+
         Ok(Quorum {
             me: config.broker,
             directory: config.directory,
@@ -209,7 +219,7 @@ impl Quorum {
             role,
             high_watermark: committed,
             applied: committed,
-            pending_snapshot,
+            pending_snapshot: latest_image,
             in_flight: BTreeMap::new(),
             deferred: VecDeque::new(),
             failed_elections: 0,
@@ -228,15 +238,18 @@ impl Quorum {
         self.begin_recovery(cx);
         let is_fresh =
             self.election == QuorumElectionState::default() && self.log.end_offset() == 0 && !self.is_recovering();
+
         let sync = self.requires_fsync();
         if !self.log.create_or_repair(cx, sync) {
             // A synced write makes safe what the last process had not synced.
             self.write_election_state(cx);
         }
+
         if self.quorum_role() != QuorumRole::Unattached {
             self.emit_role_change(cx, QuorumRole::Unattached, "recovered");
         }
-        if self.is_voter && self.voters.current().len() == 1 {
+
+        if self.is_sole_voter() {
             self.become_candidate(cx, "only voter");
         } else if is_fresh && self.is_voter && self.voters.current().keys().next() == Some(&self.me) {
             self.become_prospective(cx, rpc, "first start");
@@ -257,6 +270,7 @@ impl Quorum {
         if let Some(position) = request.sender_position() {
             self.record_voter_position(from, position, cx.now);
         }
+
         match request {
             QuorumRequest::Vote(request) => self.on_vote_request(cx, from, correlation_id, &request),
             QuorumRequest::BeginEpoch(request) => self.on_begin_epoch(cx, rpc, from, correlation_id, &request),
@@ -269,7 +283,7 @@ impl Quorum {
     /// Handles the result of a request with [`RpcPurpose::Quorum`].
     pub(crate) fn on_rpc_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, result: PeerRequestResult) {
         let id = result.request.id;
-        let Some((_, sent)) = self.in_flight.remove(&id) else { return };
+        let Some(InFlightRequest { sent, .. }) = self.in_flight.remove(&id) else { return };
         let from = result.request.to;
         let Ok(response) = result.outcome else {
             if matches!(sent, SentQuorumRequest::Fetch { .. } | SentQuorumRequest::Snapshot { .. }) {
@@ -277,9 +291,13 @@ impl Quorum {
             }
             return;
         };
+
+        // A response can change the role whatever its request was, so the handlers below check the role and epoch
+        // again.
         if let Some((epoch, leader)) = epoch_and_leader(&response) {
             self.maybe_transition(cx, rpc, from, epoch, leader);
         }
+
         match (sent, response) {
             (SentQuorumRequest::Vote { epoch, pre_vote }, PeerResponse::Vote(response)) => {
                 self.on_vote_response(cx, rpc, from, epoch, pre_vote, &response);
@@ -303,11 +321,13 @@ impl Quorum {
         self.log.on_persisted(seq);
         self.end_recovery_if_persisted(cx, seq);
         self.election_seq = self.election_seq.filter(|waits_for| *waits_for > seq);
+
         while self.deferred.front().is_some_and(|deferred| deferred.seq <= seq) {
             let DeferredPeerResponse { to, correlation_id, response, .. } =
                 self.deferred.pop_front().expect("there is one");
             RpcTracker::send_response(cx, to, correlation_id, response);
         }
+
         match &self.role {
             QuorumRoleState::Candidate(_) => self.on_candidate_persisted(cx, rpc),
             QuorumRoleState::Leader(_) => self.advance_high_watermark(cx),
@@ -329,13 +349,13 @@ impl Quorum {
 
     /// When [`Quorum::on_wake`] has to be called at the latest, and why.
     pub fn next_wake(&self) -> Option<Wake> {
-        let elects = self.can_join_elections();
-        let can_be_candidate = elects && !self.is_stopping;
+        let joins_elections = self.can_join_elections();
+        let can_be_candidate = joins_elections && !self.is_stopping;
         match &self.role {
-            QuorumRoleState::Unattached(unattached) => unattached.next_wake(elects, can_be_candidate),
+            QuorumRoleState::Unattached(unattached) => unattached.next_wake(joins_elections, can_be_candidate),
             QuorumRoleState::Prospective(candidate) => Some(candidate.next_wake(true)),
             QuorumRoleState::Candidate(candidate) => Some(candidate.next_wake(self.election_seq.is_none())),
-            QuorumRoleState::Follower(follower) => follower.next_wake(elects, can_be_candidate),
+            QuorumRoleState::Follower(follower) => follower.next_wake(joins_elections, can_be_candidate),
             QuorumRoleState::Leader(leader) => leader.next_wake(self.me, &self.voters, &self.settings),
             QuorumRoleState::Resigned(resigned) => resigned.next_wake(can_be_candidate),
         }
@@ -422,6 +442,10 @@ impl Quorum {
         }
     }
 
+    fn is_sole_voter(&self) -> bool {
+        self.is_voter && self.voters.current().len() == 1
+    }
+
     /// Whether a broker is a voter, even if it has a new disk and does not vote yet.
     fn is_initial_voter(&self, broker: BrokerId) -> bool {
         self.initial_voters.contains_key(&broker)
@@ -440,6 +464,7 @@ impl Quorum {
         self.voters.current().keys().copied().filter(|id| *id != self.me).collect()
     }
 
+    /// Writes the epoch, the vote and the leader with a sync. They are safe when `election_seq` is `None` again.
     fn write_election_state(&mut self, cx: &mut Ctx) {
         let value = Bytes::from(serde_json::to_vec(&self.election).expect("nothing in it that JSON cannot hold"));
         cx.write_synced(StorageOp::PutMeta { key: STATE_KEY.to_owned(), value });
@@ -454,6 +479,7 @@ impl Quorum {
         }
     }
 
+    /// Sends a request, and keeps `sent` until its result arrives. Returns the request's id.
     fn send_request(
         &mut self,
         cx: &mut Ctx,
@@ -464,7 +490,7 @@ impl Quorum {
         sent: SentQuorumRequest,
     ) -> u64 {
         let id = rpc.send_request(cx, to, RpcPurpose::Quorum, request, timeout_ms);
-        self.in_flight.insert(id, (to, sent));
+        self.in_flight.insert(id, InFlightRequest { to, sent });
         id
     }
 
@@ -499,6 +525,7 @@ impl Quorum {
             }
             return;
         }
+
         let Some(leader) = leader.filter(|_| epoch == self.epoch()) else { return };
         let is_known = self.election.leader == Some(leader);
         match &self.role {
@@ -511,6 +538,7 @@ impl Quorum {
         }
     }
 
+    /// Continues without a leader in `epoch`. A higher epoch starts without a vote.
     fn become_unattached(&mut self, cx: &mut Ctx, epoch: i32, reason: &'static str) {
         // Keeps the time of the next election: a candidate that cannot win could delay the others forever.
         let deadline = match &self.role {
@@ -523,21 +551,17 @@ impl Quorum {
             QuorumRoleState::Follower(follower) => Some(follower.leader),
             _ => None,
         };
+
         if epoch > self.epoch() {
             self.election = QuorumElectionState { epoch, ..QuorumElectionState::default() };
             self.write_election_state(cx);
         }
-        self.transition_to(
-            cx,
-            QuorumRoleState::Unattached(UnattachedState {
-                deadline,
-                fetch: QuorumFetchState::DueAt(cx.now),
-                last_queried,
-            }),
-            reason,
-        );
+
+        let unattached = UnattachedState { deadline, fetch: QuorumFetchState::DueAt(cx.now), last_queried };
+        self.transition_to(cx, QuorumRoleState::Unattached(unattached), reason);
     }
 
+    /// Follows the leader of `epoch`, and fetches from it. Epoch and leader are stored if either is new.
     fn become_follower(
         &mut self,
         cx: &mut Ctx,
@@ -547,6 +571,7 @@ impl Quorum {
         reason: &'static str,
     ) {
         assert!(leader != self.me, "a broker cannot follow itself");
+
         let before = self.election;
         if epoch > self.epoch() {
             self.election = QuorumElectionState { epoch, ..QuorumElectionState::default() };
@@ -555,11 +580,13 @@ impl Quorum {
         if self.election != before {
             self.write_election_state(cx);
         }
+
         let deadline = cx.now.plus_millis(self.settings.fetch_timeout_ms);
         self.transition_to(cx, QuorumRoleState::Follower(QuorumFollowerState::new(leader, cx.now, deadline)), reason);
         self.send_fetch(cx, rpc);
     }
 
+    /// Replaces the role and reports that. A former leader refuses its parked fetches.
     fn transition_to(&mut self, cx: &mut Ctx, role: QuorumRoleState, reason: &'static str) {
         let from = self.quorum_role();
         let before = std::mem::replace(&mut self.role, role);
@@ -576,9 +603,10 @@ impl Quorum {
         cx.emit(EventKind::QuorumRole { from, to, epoch, leader, reason });
     }
 
-    /// The voters in the log have changed.
+    /// Reports that the voters in the log have changed, which can turn a follower into an observer or back.
     fn on_voters_changed(&mut self, cx: &mut Ctx) {
         cx.emit(EventKind::VotersChanged { voters: self.voters.current().keys().copied().collect() });
+
         let from = self.quorum_role();
         self.is_voter = self.voters.is_voter(self.me, self.directory);
         if self.quorum_role() != from {
@@ -600,6 +628,7 @@ impl QuorumRoleState {
     ) -> QuorumRoleState {
         let deadline = settings.random_election_deadline(now, rng);
         let unattached = UnattachedState { deadline, fetch: QuorumFetchState::AwaitsPersist, last_queried: None };
+
         match election.leader {
             _ if is_recovering => QuorumRoleState::Unattached(unattached),
             // It has led this epoch and must not continue: others may have what it lost in the crash.

@@ -34,6 +34,13 @@ const VOTE_AFTER_TIMEOUTS: u64 = 20;
 /// After this many it can be a candidate.
 const CANDIDATE_AFTER_TIMEOUTS: u64 = 30;
 
+/// The leader's epoch and log end offset when it first answered a recovering voter.
+#[derive(Debug, Clone, Copy)]
+struct FirstFetch {
+    epoch: i32,
+    leader_end: i64,
+}
+
 /// The state of a voter that has lost data: what is missing, and what other voters have reported.
 #[derive(Debug, Clone)]
 pub(super) struct RecoveringVoter {
@@ -45,9 +52,10 @@ pub(super) struct RecoveringVoter {
     votes_despite_loss: bool,
     /// What the other voters have reported since the start: the epoch of the first report, the position of the last.
     reported: BTreeMap<BrokerId, VoterEpochAndLogEnd>,
+    /// When it last heard from a leader, or from a voter that had not reported before.
     leaderless_since: Instant,
-    /// The leader's epoch, and the end of its log at the first fetch.
-    first_fetch: Option<(i32, i64)>,
+    /// Its recovery ends with a committed record after this point.
+    first_fetch: Option<FirstFetch>,
     /// The persist that removes the store's loss markers, once it has caught up.
     removal_seq: Option<u64>,
 }
@@ -61,13 +69,18 @@ impl RecoveringVoter {
     ) -> Option<RecoveringVoter> {
         let loss = losses.partitions.get(&PartitionId::METADATA).cloned();
         let is_recorded = loss.is_some() || losses.values.is_some();
+
         let everything = losses.everything.clone().map(|reason| UnreadableQuorumData {
             reason,
             repairs: Vec::new(),
             is_reported: true,
         });
         let unrecorded = unreadable.or(everything.filter(|_| !is_recorded));
-        (is_recorded || unrecorded.is_some()).then(|| RecoveringVoter {
+        if !is_recorded && unrecorded.is_none() {
+            return None;
+        }
+
+        Some(RecoveringVoter {
             unrecorded,
             loss,
             votes_despite_loss: false,
@@ -88,13 +101,18 @@ impl Quorum {
         if !(self.log.start_offset()..self.log.end_offset()).contains(&end) {
             return false;
         }
+
+        // The loss is recorded before the truncation, so that a restart still knows of it.
         let reason = error.reason.clone();
         let loss = LostLogRange { from: end, until: Some(range.end), is_certain: true, reason };
         let partitions = BTreeMap::from([(PartitionId::METADATA, loss)]);
         let losses = StoreDataLoss { partitions, ..StoreDataLoss::default() };
-        losses.to_ops().into_iter().for_each(|op| cx.write_synced(op));
+        for op in losses.to_ops() {
+            cx.write_synced(op);
+        }
         self.recovering = RecoveringVoter::from_losses(&losses, None, cx.now);
         self.begin_recovery(cx);
+
         let sync = self.requires_fsync();
         self.log.truncate(cx, end, sync);
         self.recent_records.truncate(end);
@@ -102,8 +120,9 @@ impl Quorum {
         if self.voters.truncate(end) {
             self.on_voters_changed(cx);
         }
+
         let reason = "its metadata log is damaged";
-        if self.is_voter && self.voters.current().len() == 1 {
+        if self.is_sole_voter() {
             self.become_candidate(cx, reason);
         } else {
             let epoch = self.epoch();
@@ -124,7 +143,7 @@ impl Quorum {
 
     /// Whether it takes part in elections; if not, it looks for the leader instead.
     pub(super) fn can_join_elections(&self) -> bool {
-        self.is_voter && (self.recovering.is_none() || !self.is_recovering() && self.has_longest_log())
+        self.is_voter && (self.recovering.is_none() || (!self.is_recovering() && self.has_longest_log()))
     }
 
     /// At the start: records the losses, in case the broker restarts before they are repaired.
@@ -135,11 +154,15 @@ impl Quorum {
                 cx.emit(EventKind::StoreDamaged { everything: false, reason: reason.clone() });
             }
             let losses = StoreDataLoss { values: Some(reason), ..StoreDataLoss::default() };
-            losses.to_ops().into_iter().chain(repairs).for_each(|op| cx.write_synced(op));
+            for op in losses.to_ops().into_iter().chain(repairs) {
+                cx.write_synced(op);
+            }
         }
+
         if let Some(LostLogRange { from, until, is_certain, reason }) = recovering.loss.clone() {
             cx.emit(EventKind::LogDamaged { partition: PartitionId::METADATA, from, until, is_certain, reason });
         }
+
         if cx.has_mutant(Mutant::NoteRemovedTooEarly) {
             clear_loss_markers(cx);
         }
@@ -163,11 +186,13 @@ impl Quorum {
     /// The highest epoch and position of all other voters; `None` until each has reported its own.
     fn max_reported_position(&self) -> Option<VoterEpochAndLogEnd> {
         let recovering = self.recovering.as_ref()?;
-        let others = self.voters.current().keys().filter(|id| **id != self.me);
-        others.into_iter().try_fold(VoterEpochAndLogEnd::default(), |most, id| {
-            let one = recovering.reported.get(id)?;
-            Some(VoterEpochAndLogEnd { epoch: most.epoch.max(one.epoch), position: most.position.max(one.position) })
-        })
+        let mut highest = VoterEpochAndLogEnd::default();
+        for voter in self.voters.current().keys().filter(|id| **id != self.me) {
+            let reported = recovering.reported.get(voter)?;
+            highest.epoch = highest.epoch.max(reported.epoch);
+            highest.position = highest.position.max(reported.position);
+        }
+        Some(highest)
     }
 
     /// Whether it has all records of every other voter, despite its loss.
@@ -184,13 +209,17 @@ impl Quorum {
         let is_of_this_leader = self.log.epoch_before(committed) == epoch;
         let Some(recovering) = &mut self.recovering else { return };
         recovering.leaderless_since = cx.now;
-        let (fetch_epoch, end) = *recovering.first_fetch.get_or_insert((epoch, leader_end));
-        // After a vote during its recovery, any committed record of this leader is enough: it has all that is left.
-        let is_settled =
-            if recovering.votes_despite_loss { is_of_this_leader } else { fetch_epoch == epoch && committed > end };
-        if fetch_epoch != epoch {
-            recovering.first_fetch = Some((epoch, leader_end));
+
+        // The wait for a new record starts again with each leader.
+        let this_fetch = FirstFetch { epoch, leader_end };
+        let first_fetch = *recovering.first_fetch.get_or_insert(this_fetch);
+        if first_fetch.epoch != epoch {
+            recovering.first_fetch = Some(this_fetch);
         }
+
+        // After a vote during its recovery, any committed record of this leader is enough: it has all that is left.
+        let has_new_commit = first_fetch.epoch == epoch && committed > first_fetch.leader_end;
+        let is_settled = if recovering.votes_despite_loss { is_of_this_leader } else { has_new_commit };
         if is_settled && persisted_end >= committed && recovering.removal_seq.is_none() {
             clear_loss_markers(cx);
             recovering.removal_seq = Some(cx.persist_seq());
@@ -205,14 +234,16 @@ impl Quorum {
         }
     }
 
-    /// It becomes the leader although it may lack records.
+    /// Ends the recovery of a voter that becomes the leader although it may lack records, and reports what is lost.
     pub(super) fn accept_loss_as_leader(&mut self, cx: &mut Ctx) {
         let Some(recovering) = self.recovering.take() else { return };
         clear_loss_markers(cx);
         self.has_led_with_loss = true;
-        let (from, until) =
-            recovering.loss.as_ref().map_or((self.log.end_offset(), None), |loss| (loss.from, loss.until));
-        let is_certain = recovering.loss.is_some_and(|loss| loss.is_certain);
+
+        let loss = recovering.loss.as_ref();
+        let from = loss.map_or(self.log.end_offset(), |loss| loss.from);
+        let until = loss.and_then(|loss| loss.until);
+        let is_certain = loss.is_some_and(|loss| loss.is_certain);
         cx.emit(EventKind::LeadsWithLoss { partition: PartitionId::METADATA, from, until, is_certain });
     }
 
@@ -221,10 +252,14 @@ impl Quorum {
     pub(super) fn withholds_vote(&self, cx: &Ctx, request: &VoteRequest) -> bool {
         let Some(recovering) = &self.recovering else { return false };
         let Some(others) = self.max_reported_position() else { return true };
-        let is_new = request.epoch > others.epoch || request.pre_vote && request.epoch == others.epoch;
+
+        // A pre-vote has the epoch before that of its election.
+        let is_new_epoch = request.epoch > others.epoch || (request.pre_vote && request.epoch == others.epoch);
         let is_furthest = (request.last_epoch, request.last_epoch_end_offset) >= others.position;
-        let is_safe = is_new && is_furthest || cx.has_mutant(Mutant::LossNotCompared);
-        !is_safe || !recovering.votes_despite_loss && !self.is_leaderless_for(cx.now, VOTE_AFTER_TIMEOUTS)
+        let is_safe = (is_new_epoch && is_furthest) || cx.has_mutant(Mutant::LossNotCompared);
+
+        let has_waited = recovering.votes_despite_loss || self.is_leaderless_for(cx.now, VOTE_AFTER_TIMEOUTS);
+        !(is_safe && has_waited)
     }
 
     /// Takes part in elections again after a vote: a leader that is elected with this vote also needs this voter's
@@ -237,16 +272,17 @@ impl Quorum {
 
     /// Whether it can now be a candidate, because its log has all remaining records. If so, it votes again.
     pub(super) fn try_resume_candidacy(&mut self, cx: &Ctx) -> bool {
-        let is_safe =
-            self.has_longest_log() || cx.has_mutant(Mutant::LossNotCompared) && self.max_reported_position().is_some();
+        let is_safe = self.has_longest_log()
+            || (cx.has_mutant(Mutant::LossNotCompared) && self.max_reported_position().is_some());
         let is_due =
             self.is_voter && !self.is_stopping && is_safe && self.is_leaderless_for(cx.now, CANDIDATE_AFTER_TIMEOUTS);
-        if let Some(recovering) = self.recovering.as_mut().filter(|_| is_due) {
-            recovering.votes_despite_loss = true;
+        if is_due {
+            self.resume_voting();
         }
         is_due
     }
 
+    /// Whether it is recovering, and has been without a leader for this many election timeouts.
     fn is_leaderless_for(&self, now: Instant, timeouts: u64) -> bool {
         let timeout_ms = self.settings.election_timeout_ms * timeouts;
         self.recovering.as_ref().is_some_and(|recovering| now >= recovering.leaderless_since.plus_millis(timeout_ms))

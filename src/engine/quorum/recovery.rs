@@ -35,11 +35,12 @@ pub(super) struct UnreadableQuorumData {
 }
 
 impl RecoveredQuorumState {
-    /// Reads everything.
+    /// Reads the election, the latest readable snapshot, and the log up to its first damage.
     ///
     /// # Errors
     /// If the disk fails, or votes or a snapshot cannot be read and there is no other voter.
     pub(super) fn read(read: &dyn LogReader, has_other_voters: bool) -> Result<RecoveredQuorumState, LogReadError> {
+        // Data that cannot be read is noted and skipped. The reason is that of the first failure.
         let mut unreadable: Option<UnreadableQuorumData> = None;
         let mut skip_unreadable = |error: LogReadError, repair: Option<StorageOp>| {
             if !has_other_voters && error.damaged.is_none() {
@@ -50,6 +51,7 @@ impl RecoveredQuorumState {
             so_far.repairs.extend(repair);
             Ok(())
         };
+
         let election = match read.meta_value(STATE_KEY).map(|bytes| serde_json::from_slice(&bytes)) {
             Some(Ok(election)) => election,
             Some(Err(error)) => {
@@ -58,6 +60,7 @@ impl RecoveredQuorumState {
             }
             None => QuorumElectionState::default(),
         };
+
         let mut snapshots = snapshot::list_snapshots(read);
         let mut latest_image = None;
         while let Some(latest) = snapshots.last().copied() {
@@ -70,6 +73,8 @@ impl RecoveredQuorumState {
             }
             snapshots.pop();
         }
+
+        // Each attempt that meets a damaged range is repeated with a log that ends before it.
         let mut end = i64::MAX;
         let (log, changes) = loop {
             match MetadataLog::recover(read, &snapshots, end) {
@@ -83,6 +88,7 @@ impl RecoveredQuorumState {
                 },
             }
         };
+
         Ok(RecoveredQuorumState { election, snapshots, latest_image, log, changes, unreadable })
     }
 }

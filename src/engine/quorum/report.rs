@@ -23,17 +23,19 @@ const EPOCHS_MAX: usize = 12;
 
 /// The newest records: a leader's when it writes them, all others' when they are committed.
 #[derive(Debug, Clone, Default)]
-pub(super) struct RecentMetadataRecords(BTreeMap<i64, (i32, Arc<MetadataRecord>)>);
+pub(super) struct RecentMetadataRecords(BTreeMap<i64, MetadataLogEntry>);
 
 impl RecentMetadataRecords {
     /// Adds consecutive records from an offset on.
     pub(super) fn add(&mut self, base_offset: i64, epoch: i32, records: &[MetadataRecord]) {
         let skipped = records.len().saturating_sub(RECENT_RECORDS_MAX);
         for (offset, record) in (base_offset..).zip(records).skip(skipped) {
-            if self.0.get(&offset).is_none_or(|(known, _)| *known != epoch) {
-                self.0.insert(offset, (epoch, Arc::new(record.clone())));
+            // A leader adds its records again when they are committed, which needs no second copy.
+            if self.0.get(&offset).is_none_or(|known| known.epoch != epoch) {
+                self.0.insert(offset, MetadataLogEntry { offset, epoch, record: Arc::new(record.clone()) });
             }
         }
+
         while self.0.len() > RECENT_RECORDS_MAX {
             self.0.pop_first();
         }
@@ -45,12 +47,7 @@ impl RecentMetadataRecords {
     }
 
     fn to_vec(&self) -> Vec<MetadataLogEntry> {
-        let to_record = |(offset, (epoch, record)): (&i64, &(i32, Arc<MetadataRecord>))| MetadataLogEntry {
-            offset: *offset,
-            epoch: *epoch,
-            record: Arc::clone(record),
-        };
-        self.0.iter().map(to_record).collect()
+        self.0.values().cloned().collect()
     }
 }
 
@@ -62,6 +59,7 @@ impl RecentVotes {
     pub(super) fn record(&mut self, decision: VoteDecision) {
         let is_same = |old: &VoteDecision| VoteDecision { at: decision.at, ..*old } == decision;
         self.0.retain(|old| !is_same(old));
+
         if self.0.len() == VOTE_DECISIONS_MAX {
             self.0.pop_front();
         }
@@ -76,7 +74,9 @@ impl Quorum {
             QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => Some(candidate),
             _ => None,
         };
-        let votes = |select: fn(&super::CandidateState) -> Vec<BrokerId>| candidate.map(select).unwrap_or_default();
+        let votes_granted = candidate.map_or_else(Vec::new, |candidate| candidate.granted.iter().copied().collect());
+        let votes_refused = candidate.map_or_else(Vec::new, |candidate| candidate.rejected.iter().copied().collect());
+
         QuorumNodeStatus {
             role: self.quorum_role(),
             epoch: self.epoch(),
@@ -86,14 +86,14 @@ impl Quorum {
             log_end: self.log.end_offset(),
             persisted_end: self.log.persisted_end(),
             high_watermark: self.high_watermark,
-            epochs: self.log.epoch_start_offsets(EPOCHS_MAX).to_vec(),
+            epochs: self.log.epoch_start_offsets(EPOCHS_MAX),
             snapshot_end: self.snapshots.last().map(|snapshot| snapshot.end_offset),
             voters: self.voters.current().keys().copied().collect(),
-            votes_granted: votes(|candidate| candidate.granted.iter().copied().collect()),
-            votes_refused: votes(|candidate| candidate.rejected.iter().copied().collect()),
+            votes_granted,
+            votes_refused,
             failed_elections: self.failed_elections,
             vote_decisions: self.vote_decisions.0.iter().copied().collect(),
-            requests: self.in_flight.values().map(|(to, sent)| (*to, summarize_request(*sent))).collect(),
+            requests: self.in_flight.values().map(|request| (request.to, summarize_request(request.sent))).collect(),
             timer: self.election_timer(),
             recent_records: self.recent_records.to_vec(),
             followers: match &self.role {

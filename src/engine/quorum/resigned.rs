@@ -58,17 +58,21 @@ impl Quorum {
         self.run_resigned_timers(cx, rpc);
     }
 
+    /// Starts an election at the deadline. Until then, it repeats the end of its epoch to the voters that have not
+    /// acknowledged it.
     pub(super) fn run_resigned_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let retry_ms = (self.settings.election_timeout_ms / 3).max(1);
         let me = self.me;
         let epoch = self.epoch();
         let QuorumRoleState::Resigned(resigned) = &mut self.role else { return };
+
         if cx.now >= resigned.deadline {
             if self.is_voter && !self.is_stopping {
                 self.become_prospective(cx, rpc, "election timeout");
             }
             return;
         }
+
         if cx.now < resigned.notify_at {
             return;
         }
@@ -77,14 +81,8 @@ impl Quorum {
         let request = EndQuorumEpochRequest { epoch, leader: me, preferred_candidates };
         for voter in resigned.unacknowledged.clone() {
             let timeout_ms = self.settings.request_timeout_ms;
-            self.send_request(
-                cx,
-                rpc,
-                voter,
-                PeerRequest::EndQuorumEpoch(request.clone()),
-                timeout_ms,
-                SentQuorumRequest::End,
-            );
+            let request = PeerRequest::EndQuorumEpoch(request.clone());
+            self.send_request(cx, rpc, voter, request, timeout_ms, SentQuorumRequest::End);
         }
     }
 

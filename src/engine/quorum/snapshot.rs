@@ -12,6 +12,7 @@ use crate::controller::record::MetadataRecord;
 use crate::io::{Ctx, LogReadError, LogReader, StorageOp};
 use crate::observe::{EventKind, TruncationReason};
 use crate::quorum::follower::QuorumFetchState;
+use crate::quorum::log::write_storage_op;
 use crate::quorum::voters::VoterSetHistory;
 use crate::quorum::{Quorum, QuorumRoleState, SentQuorumRequest, log};
 use crate::rpc::RpcTracker;
@@ -28,6 +29,8 @@ const READ_BYTES: usize = 256 * 1024;
 const SNAPSHOT_MIN_BYTES: u64 = 4 * 1024 * 1024;
 /// How much of the log a controlled shutdown leaves to be read at the next start, in bytes.
 const SHUTDOWN_SNAPSHOT_BYTES: u64 = 1024 * 1024;
+/// The latest snapshot, and the one before it for brokers that are still fetching that.
+const SNAPSHOTS_KEPT: usize = 2;
 const SNAPSHOT_PREFIX: &str = "snapshot/";
 
 /// What is committed and was not returned before.
@@ -87,12 +90,13 @@ impl Quorum {
         max_records: usize,
     ) -> Result<Vec<CommittedMetadata>, LogReadError> {
         let mut taken = Vec::new();
-        let mut count = 0;
         if let Some(image) = self.pending_snapshot.take() {
             self.applied = image.end_offset;
             taken.push(CommittedMetadata::Snapshot(image));
         }
-        while self.applied < self.high_watermark && count < max_records {
+
+        let mut record_count = 0;
+        while self.applied < self.high_watermark && record_count < max_records {
             let batches = match read.read(LogId::METADATA, self.applied, READ_BYTES) {
                 Ok(batches) => batches,
                 // Returns what was read; the next call fails again.
@@ -100,8 +104,9 @@ impl Quorum {
                 Err(error) => return Err(error),
             };
             assert!(!batches.is_empty(), "the log holds what is committed: {}", self.applied);
+
             for batch in batches {
-                if count >= max_records {
+                if record_count >= max_records {
                     break;
                 }
                 if batch.header.next_offset() > self.high_watermark {
@@ -110,16 +115,20 @@ impl Quorum {
                 }
                 assert_eq!(batch.header.base_offset, self.applied, "committed batches follow each other");
                 self.applied = batch.header.next_offset();
+
                 let base_offset = batch.header.base_offset;
                 let epoch = batch.header.leader_epoch;
-                let cached = if let QuorumRoleState::Leader(leader) = &mut self.role {
-                    leader.take_cached_records(base_offset)
-                } else {
-                    None
+                let cached = match &mut self.role {
+                    QuorumRoleState::Leader(leader) => leader.take_cached_records(base_offset),
+                    _ => None,
                 };
-                let records = cached.map_or_else(|| log::decode_metadata_batch(&batch), Ok)?;
+                let records = match cached {
+                    Some(records) => records,
+                    None => log::decode_metadata_batch(&batch)?,
+                };
+
                 self.recent_records.add(base_offset, epoch, &records);
-                count += records.len();
+                record_count += records.len();
                 taken.push(CommittedMetadata::Records { base_offset, epoch, records });
             }
         }
@@ -152,36 +161,43 @@ impl Quorum {
         self.snapshot_if_grown(cx, image, SHUTDOWN_SNAPSHOT_BYTES);
     }
 
-    fn snapshot_if_grown(&mut self, cx: &mut Ctx, image: &MetadataImage, bytes: u64) {
-        let latest = self.snapshots.last().map_or(0, |snapshot| snapshot.end_offset);
+    /// Writes a snapshot if the log has grown by `threshold_bytes`, or by the configured size if that is less. It also
+    /// writes one if that replaces records which cannot be read.
+    fn snapshot_if_grown(&mut self, cx: &mut Ctx, image: &MetadataImage, threshold_bytes: u64) {
         // Unreadable records that others request are in the image, if they were applied.
-        let is_unreadable =
-            self.failure.take_if(|failure| failure.damaged.as_ref().is_some_and(|range| range.end <= image.end_offset));
-        let is_due =
-            self.log.bytes_since_snapshot() >= self.settings.snapshot_bytes.min(bytes) || is_unreadable.is_some();
-        if !is_due || image.end_offset <= latest {
+        let is_in_image =
+            |failure: &mut LogReadError| failure.damaged.as_ref().is_some_and(|range| range.end <= image.end_offset);
+        let replaces_unreadable = self.failure.take_if(is_in_image).is_some();
+        let has_grown = self.log.bytes_since_snapshot() >= self.settings.snapshot_bytes.min(threshold_bytes);
+        let latest_end = self.snapshots.last().map_or(0, |snapshot| snapshot.end_offset);
+        if !(has_grown || replaces_unreadable) || image.end_offset <= latest_end {
             return;
         }
+
         assert!(image.end_offset <= self.high_watermark, "only what is committed goes into a snapshot");
         let snapshot = SnapshotId { end_offset: image.end_offset, epoch: image.epoch };
         let sync = self.requires_fsync();
         let value = image.to_snapshot_bytes();
         self.snapshot_size = len_as_u64(&value);
         write_storage_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value }, sync);
+
+        // The log is trimmed only after the snapshot that replaces its start is written.
         self.log.truncate_from_start(cx, snapshot, sync);
         self.voters.truncate_from_start(snapshot.end_offset);
         self.add_snapshot(cx, snapshot);
         cx.emit(EventKind::SnapshotWritten { end_offset: snapshot.end_offset });
     }
 
+    /// Notes a snapshot that was just written, and deletes the oldest ones from the store.
     fn add_snapshot(&mut self, cx: &mut Ctx, snapshot: SnapshotId) {
         self.snapshots.push(snapshot);
-        let excess = self.snapshots.len().saturating_sub(2);
+        let excess = self.snapshots.len().saturating_sub(SNAPSHOTS_KEPT);
         for old in self.snapshots.drain(..excess) {
             cx.write(StorageOp::DeleteMeta { key: store_key(old) });
         }
     }
 
+    /// Answers a request for a piece of a snapshot.
     pub(super) fn on_fetch_snapshot_request(
         &mut self,
         cx: &mut Ctx,
@@ -198,26 +214,31 @@ impl Quorum {
             position: request.position,
             bytes: Bytes::new(),
         };
+
         if response.error.is_none()
             && let QuorumRoleState::Leader(leader) = &mut self.role
         {
             leader.record_contact(from, cx.now);
-            let held = leader.served_snapshot.take().filter(|(id, _)| *id == request.snapshot);
+
+            // The snapshot stays in memory between requests, so that it is not read again for each piece.
+            let cached =
+                leader.served_snapshot.take().filter(|(id, _)| *id == request.snapshot).map(|(_, bytes)| bytes);
+            let stored = cached.or_else(|| cx.log_reader().meta_value(&store_key(request.snapshot)));
             let is_known = self.snapshots.contains(&request.snapshot);
-            let held =
-                held.or_else(|| Some((request.snapshot, cx.log_reader().meta_value(&store_key(request.snapshot))?)));
-            match held.filter(|_| is_known) {
+
+            match stored.filter(|_| is_known) {
                 None => response.error = ErrorCode::SnapshotNotFound,
-                Some((id, bytes)) => {
+                Some(bytes) => {
                     response.size = len_as_u64(&bytes);
                     match snapshot_chunk(&bytes, request.position, request.max_bytes) {
-                        Some(snapshot_chunk) => response.bytes = snapshot_chunk,
+                        Some(chunk) => response.bytes = chunk,
                         None => response.error = ErrorCode::PositionOutOfRange,
                     }
-                    leader.served_snapshot = Some((id, bytes));
+                    leader.served_snapshot = Some((request.snapshot, bytes));
                 }
             }
         }
+
         RpcTracker::send_response(cx, from, correlation_id, PeerResponse::FetchSnapshot(response));
     }
 
@@ -235,18 +256,21 @@ impl Quorum {
             position,
             max_bytes: CHUNK_BYTES,
         });
+
         let timeout_ms = self.settings.request_timeout_ms;
         let id =
             self.send_request(cx, rpc, to, request, timeout_ms, SentQuorumRequest::Snapshot { epoch: self.epoch() });
         self.set_fetch_state(QuorumFetchState::InFlight(id));
     }
 
-    /// A piece has arrived from the current leader, in its epoch.
+    /// Adds a piece from the current leader to the download, and fetches the next one. After the last piece, it
+    /// installs the snapshot.
     pub(super) fn on_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, response: FetchSnapshotResponse) {
         let retry_at = cx.now.plus_millis(super::RETRY_BACKOFF_MS);
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         let QuorumRoleState::Follower(follower) = &mut self.role else { return };
         let Some(download) = &mut follower.download else { return };
+
         let position = len_as_u64(&download.bytes);
         let fits = response.error.is_none()
             && response.snapshot == download.snapshot
@@ -258,31 +282,35 @@ impl Quorum {
             follower.fetch = QuorumFetchState::DueAt(retry_at);
             return;
         }
+
         follower.deadline = cx.now.plus_millis(fetch_timeout_ms);
         download.bytes.extend_from_slice(&response.bytes);
-        let length = u64::try_from(download.bytes.len()).expect("a size fits 64 bits");
-        if length < response.size {
+        if len_as_u64(&download.bytes) < response.size {
             self.fetch_snapshot_chunk(cx, rpc);
             return;
         }
+
+        // If the snapshot turns out to be invalid, the next Fetch comes after the backoff.
         let download = follower.download.take().expect("a download is in progress");
         follower.fetch = QuorumFetchState::DueAt(retry_at);
         let bytes = download.bytes.freeze();
-        match MetadataImage::from_snapshot_bytes(&bytes) {
-            Ok(image) if image.end_offset == download.snapshot.end_offset => {
-                self.install_snapshot(cx, download.snapshot, bytes, image);
-                self.set_fetch_state(QuorumFetchState::DueAt(cx.now));
-                self.send_fetch(cx, rpc);
-            }
-            _ => {}
+        if let Ok(image) = MetadataImage::from_snapshot_bytes(&bytes)
+            && image.end_offset == download.snapshot.end_offset
+        {
+            self.install_snapshot(cx, download.snapshot, bytes, image);
+            self.set_fetch_state(QuorumFetchState::DueAt(cx.now));
+            self.send_fetch(cx, rpc);
         }
     }
 
+    /// Replaces the log and the voters by a snapshot from the leader. [`Quorum::take_committed`] returns its image
+    /// next.
     fn install_snapshot(&mut self, cx: &mut Ctx, snapshot: SnapshotId, bytes: Bytes, image: MetadataImage) {
         // A snapshot has only committed records: one that ends below the high watermark is of no use.
         if snapshot.end_offset < self.high_watermark {
             return;
         }
+
         let from = self.log.end_offset();
         let to = snapshot.end_offset;
         self.snapshot_size = len_as_u64(&bytes);
@@ -292,23 +320,21 @@ impl Quorum {
         if self.snapshots.last() != Some(&snapshot) {
             self.add_snapshot(cx, snapshot);
         }
+
         if from > to {
             let reason = TruncationReason::Snapshot;
             cx.emit(EventKind::Truncated { partition: PartitionId::METADATA, from, to, reason });
         }
+
         self.high_watermark = snapshot.end_offset;
-        let before = self.voters.current().clone();
+        let previous_voters = self.voters.current().clone();
         self.voters = VoterSetHistory::new(&self.initial_voters, Some(&image.voters), Vec::new());
         self.pending_snapshot = Some(image);
         cx.emit(EventKind::SnapshotLoaded { end_offset: snapshot.end_offset });
-        if *self.voters.current() != before {
+        if *self.voters.current() != previous_voters {
             self.on_voters_changed(cx);
         }
     }
-}
-
-fn write_storage_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
-    if sync { cx.write_synced(op) } else { cx.write(op) }
 }
 
 /// A piece of a snapshot; `None` if it starts beyond the end.

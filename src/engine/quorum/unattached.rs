@@ -22,8 +22,9 @@ pub(super) struct UnattachedState {
 }
 
 impl UnattachedState {
-    pub(super) fn next_wake(&self, is_voter: bool, can_be_candidate: bool) -> Option<Wake> {
-        if is_voter {
+    /// The election timeout of a broker that takes part in elections, or else its next request for the leader.
+    pub(super) fn next_wake(&self, joins_elections: bool, can_be_candidate: bool) -> Option<Wake> {
+        if joins_elections {
             return can_be_candidate.then_some(Wake { at: self.deadline, reason: "election timeout" });
         }
         self.fetch.due_at().map(|at| Wake { at, reason: "looks for the leader" })
@@ -31,7 +32,7 @@ impl UnattachedState {
 }
 
 impl Quorum {
-    /// The voter to ask next.
+    /// Chooses the voter to ask for the leader: a random one, but not the last one again if there is another.
     pub(super) fn next_voter_to_query(&mut self, cx: &mut Ctx) -> Option<BrokerId> {
         let mut voters = self.other_voters();
         let QuorumRoleState::Unattached(unattached) = &mut self.role else { return None };
@@ -42,6 +43,8 @@ impl Quorum {
         unattached.last_queried
     }
 
+    /// Starts an election at the election timeout. A broker that takes no part in elections asks a voter for the leader
+    /// instead.
     pub(super) fn run_unattached_timers(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let QuorumRoleState::Unattached(unattached) = &self.role else { return };
         if self.can_join_elections() {

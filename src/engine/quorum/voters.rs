@@ -107,7 +107,7 @@ impl VoterSetHistory {
         self.current().len() / 2 + 1
     }
 
-    /// A change was appended.
+    /// Adds a change that was appended to the log.
     pub(super) fn push(&mut self, change: VoterSetChange) {
         assert!(
             self.last_change_offset().is_none_or(|last| last < change.offset),
@@ -116,7 +116,7 @@ impl VoterSetHistory {
         self.changes.push(change);
     }
 
-    /// The log was truncated. Returns whether the voters have changed.
+    /// Drops the changes from `end` on, after the log was truncated there. Returns whether there were any.
     pub(super) fn truncate(&mut self, end: i64) -> bool {
         let before = self.changes.len();
         self.changes.retain(|change| change.offset < end);
