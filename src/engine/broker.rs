@@ -89,6 +89,7 @@ pub struct Broker {
     pub(crate) last_controller: Option<BrokerId>,
     /// When the next part of the committed metadata is applied, if one step was not enough.
     apply_more_at: Option<Instant>,
+    /// A controlled shutdown has completed.
     is_stopped: bool,
     /// Whether clients are served: from when the metadata shows this start of the broker as unfenced. Earlier responses would show a
     /// cluster without brokers or topics, and clients would drop theirs (`BrokerServer.startup` opens its ports when it has caught up).
@@ -105,10 +106,12 @@ impl Broker {
     pub fn recover_from_store(config: BrokerConfig, mut cx: Ctx) -> Result<Broker, LogReadError> {
         cx.mutant = config.cluster.mutant();
         cx.emit(EventKind::Started { was_clean: cx.log_reader().was_closed_cleanly() });
+
         let losses = StoreDataLoss::read(cx.log_reader());
         losses.emit_events(&mut cx);
         let mut rng = cx.rng.fork("quorum");
         let quorum = Quorum::recover(&config, cx.log_reader(), &losses, cx.now, &mut rng)?;
+
         let mut broker = Broker {
             image: Arc::new(MetadataImage::default()),
             rpc: RpcTracker::for_incarnation(config.incarnation),
@@ -139,9 +142,11 @@ impl Broker {
             early_requests: Vec::new(),
             config,
         };
+
         if cx.has_mutant(Mutant::ProducersLostAtRecovery) {
             broker.replicas.clear_producers();
         }
+
         broker.quorum.start(&mut cx, &mut broker.rpc);
         broker.finish_step(&mut cx);
         broker.io_meter.on_step_end(&mut cx);
@@ -154,6 +159,7 @@ impl Broker {
         cx.mutant = self.config.cluster.mutant();
         self.groups.shared.detect_broker_pause(cx.now, &self.config.cluster);
         self.io_meter.on_input(cx.now.as_millis(), &input);
+
         match input {
             Input::Wake => self.on_wake(&mut cx),
             Input::Request { token, connection, header, request } => {
@@ -187,8 +193,11 @@ impl Broker {
             }
             Input::ControlledShutdown => self.lifecycle.begin_shutdown(&mut cx),
         }
+
         self.finish_step(&mut cx);
         self.start_serving_if_ready(&mut cx);
+
+        // These change the responses of the whole step, so they come after everything that responds.
         self.topic_errors.apply(&mut cx);
         if let Some(access) = &mut self.access {
             access.filter_responses(&mut cx, &self.image, &self.config.cluster);
@@ -196,10 +205,12 @@ impl Broker {
         if let Some(quotas) = &mut self.quotas {
             quotas.throttle_responses(&mut cx);
         }
+
         self.io_meter.on_step_end(&mut cx);
         cx.finish_step();
     }
 
+    /// Removes what each part keeps for a connection, with its waiting requests.
     fn on_connection_closed(&mut self, cx: &mut Ctx, connection: ConnectionId) {
         self.topic_errors.on_connection_closed(connection);
         self.fences.on_connection_closed(connection);
@@ -210,6 +221,7 @@ impl Broker {
             quotas.on_connection_closed(connection);
         }
         self.telemetry.on_connection_closed(connection);
+
         self.early_requests.retain(|(caller, ..)| caller.connection != connection);
         self.verifications.on_connection_closed(connection);
         self.replicas.on_connection_closed(connection);
@@ -220,6 +232,8 @@ impl Broker {
         }
     }
 
+    /// Starts to serve clients once the metadata shows this start of the broker as unfenced, and handles the requests
+    /// that have waited.
     fn start_serving_if_ready(&mut self, cx: &mut Ctx) {
         if self.is_serving {
             return;
@@ -228,6 +242,7 @@ impl Broker {
         if registered.fenced || self.lifecycle.broker_epoch() != Some(registered.broker_epoch) {
             return;
         }
+
         self.is_serving = true;
         for (caller, request) in std::mem::take(&mut self.early_requests) {
             self.authorize_and_handle(cx, caller, request);
@@ -240,6 +255,7 @@ impl Broker {
         if !self.is_serving {
             return self.early_requests.push((caller, request));
         }
+
         let admitted = match &mut self.access {
             None => Some((caller, request)),
             Some(access) => access.authorize_request(
@@ -251,17 +267,18 @@ impl Broker {
                 request,
             ),
         };
-        if let Some((caller, mut request)) = admitted {
-            if let Some(quotas) = &mut self.quotas {
-                let user = user_name_of(self.access.as_deref(), caller.connection);
-                quotas.on_request(cx.now, (caller.token, caller.connection), user, &caller.header, &mut request);
-            }
-            if let Some(error) = &caller.injected {
-                let Some(rest) = self.inject_error(cx, &caller, request, error) else { return };
-                request = rest;
-            }
-            self.on_request(cx, caller, request);
+        let Some((caller, mut request)) = admitted else { return };
+
+        if let Some(quotas) = &mut self.quotas {
+            let user = user_name_of(self.access.as_deref(), caller.connection);
+            quotas.on_request(cx.now, (caller.token, caller.connection), user, &caller.header, &mut request);
         }
+        if let Some(error) = &caller.injected {
+            let Some(rest) = self.inject_error(cx, &caller, request, error) else { return };
+            request = rest;
+        }
+
+        self.on_request(cx, caller, request);
     }
 
     /// The principal of a connection's client.
@@ -295,10 +312,12 @@ impl Broker {
 
     /// When the next timer expires.
     pub fn next_wake(&self) -> Option<Wake> {
+        // Requests to the controller need no timer while they cannot be sent.
         let has_controller = self.controller_id().is_some();
         let lifecycle = if has_controller { self.lifecycle.next_wake() } else { None };
         let can_send = has_controller && self.lifecycle.broker_epoch().is_some();
         let producer_ids = self.producer_ids.next_attempt_at().filter(|_| can_send);
+
         [
             self.rpc.next_wake(),
             self.quorum.next_wake(),
@@ -405,7 +424,8 @@ impl Broker {
 
     /// Whether it is fenced, or has not applied the record that unfences it, which clients have to wait for.
     pub fn is_fenced_or_starting(&self) -> bool {
-        self.is_fenced() || !self.is_serving && !self.config.is_dedicated_controller
+        let is_starting = !self.is_serving && !self.config.is_dedicated_controller;
+        self.is_fenced() || is_starting
     }
 
     /// Whether a controlled shutdown is in progress.
@@ -483,25 +503,30 @@ impl Broker {
         f(&mut self.replicas, cx, &mut self.rpc, &env)
     }
 
+    /// Runs the timers that are due, in all parts of the broker.
     fn on_wake(&mut self, cx: &mut Ctx) {
         for result in self.rpc.expire(cx.now) {
             self.on_rpc_result(cx, result);
         }
+
         if self.quorum.next_wake().is_some_and(|wake| wake.at <= cx.now) {
             self.quorum.on_wake(cx, &mut self.rpc);
         }
         if let Some(controller) = &mut self.controller {
             controller.on_wake(cx, &mut self.quorum, &self.config.cluster);
         }
+
         if self.replicas.next_wake().is_some_and(|wake| wake.at <= cx.now) {
             self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.on_wake(cx, rpc, env));
         }
+
         self.run_coordinator_timers(cx);
         self.retry_verifications(cx);
         self.expire_forwards(cx);
         self.continue_due_fences(cx);
     }
 
+    /// Handles another node's request or response. A response that no request waits for any more is dropped.
     fn on_peer_message(&mut self, cx: &mut Ctx, from: BrokerId, message: PeerMessage) {
         match message.body {
             PeerMessageBody::Request(request) => self.on_peer_request(cx, from, message.correlation_id, request),
@@ -513,17 +538,16 @@ impl Broker {
         }
     }
 
+    /// Routes another node's request to the part that answers it.
     fn on_peer_request(&mut self, cx: &mut Ctx, from: BrokerId, correlation_id: u64, request: PeerRequest) {
         let for_quorum = |broker: &mut Broker, cx: &mut Ctx, request: QuorumRequest| {
             broker.quorum.on_request(cx, &mut broker.rpc, from, correlation_id, request);
         };
         let for_controller = |broker: &mut Broker, cx: &mut Ctx, request: BrokerToControllerRequest| {
-            broker.send_to_local_controller(
-                cx,
-                ControllerRequestOrigin::Peer { broker: from, correlation_id },
-                &request,
-            );
+            let origin = ControllerRequestOrigin::Peer { broker: from, correlation_id };
+            broker.send_to_local_controller(cx, origin, &request);
         };
+
         match request {
             PeerRequest::Vote(request) => for_quorum(self, cx, QuorumRequest::Vote(request)),
             PeerRequest::BeginQuorumEpoch(request) => for_quorum(self, cx, QuorumRequest::BeginEpoch(request)),
@@ -616,16 +640,22 @@ impl Broker {
             // The process ends with this step, and must not continue with unreadable metadata.
             return;
         }
+
         self.activate_or_resign_controller(cx);
+        // The response to the registration may arrive after the metadata that has it.
         if self.lifecycle.broker_epoch().is_some() && !self.replicas.is_metadata_current() {
             self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.refresh_metadata_status(cx, rpc, env));
         }
+
         self.send_controller_requests(cx);
         self.flush_coordinators(cx);
+
+        // The controller learns of lost records from a heartbeat, which does not wait for its interval.
         if self.replicas.damages.take_has_new_damage() {
             self.lifecycle.heartbeat_now(cx.now);
             self.send_controller_requests(cx);
         }
+
         if self.lifecycle.may_stop() && !self.is_stopped {
             self.is_stopped = true;
             self.replicas.on_shutdown(cx);
@@ -635,7 +665,7 @@ impl Broker {
         }
     }
 
-    /// Applies committed metadata. False if it cannot be read.
+    /// Applies a portion of the committed metadata, and passes the changes to the other parts. False if it cannot be read.
     fn apply_committed_metadata(&mut self, cx: &mut Ctx) -> bool {
         self.apply_more_at = None;
         let committed = match self.quorum.take_committed(cx.log_reader(), self.config.cluster.partitions_per_step) {
@@ -646,10 +676,12 @@ impl Broker {
                 return false;
             }
         };
+
         if committed.is_empty() {
             self.quorum.snapshot_if_due(cx, &self.image);
             return true;
         }
+
         self.apply_more_at = self.quorum.has_unapplied_records().then(|| cx.now.just_after());
         let mut delta = MetadataDelta::default();
         for item in committed {
@@ -666,7 +698,9 @@ impl Broker {
                 }
             }
         }
+
         self.quorum.snapshot_if_due(cx, &self.image);
+
         QuotaManager::apply_image(&mut self.quotas, &self.image.quotas, self.config.cluster.clients.quota);
         self.with_replica_manager(cx, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
         self.on_topics_deleted(cx, &delta);
@@ -684,19 +718,23 @@ impl Broker {
             .map(|topic| topic.name.clone())
             .filter(|name| name != OFFSETS_TOPIC)
             .collect();
-        if !deleted.is_empty() {
-            self.with_group_coordinators(cx, |groups, cx, context| {
-                groups.for_each_shard(cx, context, |shard, cx, context| {
-                    shard.remove_deleted_topic_offsets(cx, context, &deleted)
-                });
-            });
-            self.with_share_coordinators(cx, |states, cx, context| {
-                states.for_each_shard(cx, context, |shard, cx, context| shard.remove_deleted_topics(cx, context));
-            });
+
+        if deleted.is_empty() {
+            return;
         }
+
+        self.with_group_coordinators(cx, |groups, cx, context| {
+            groups.for_each_shard(cx, context, |shard, cx, context| {
+                shard.remove_deleted_topic_offsets(cx, context, &deleted)
+            });
+        });
+        self.with_share_coordinators(cx, |states, cx, context| {
+            states.for_each_shard(cx, context, |shard, cx, context| shard.remove_deleted_topics(cx, context));
+        });
     }
 }
 
+/// The principal of a connection's client, which is anonymous without a login.
 fn principal_of(access: Option<&BrokerAccessControl>, connection: ConnectionId) -> &str {
     access.and_then(|access| access.principal(connection)).unwrap_or(ANONYMOUS)
 }

@@ -5,7 +5,7 @@
 
 use crate::api::{ReplicaManagerRequest, RequestContext};
 use crate::io::Ctx;
-use crate::replica::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition};
+use crate::replica::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex};
 use crate::replica::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
@@ -45,7 +45,7 @@ impl ReplicaManagerRequest for DeleteRecordsRequest {
                     .with_low_watermark(-1);
                 match outcome {
                     Ok((partition, offset)) => parked.push(ParkedRequestPartition {
-                        at: (topic_at, partition_at),
+                        at: ResponseIndex { topic: topic_at, partition: partition_at },
                         partition,
                         offset,
                         wait_for: PurgatoryCondition::Deleted,

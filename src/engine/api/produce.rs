@@ -13,9 +13,9 @@ use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::{Ctx, Effect};
 use crate::log::InvalidRecordError;
-use crate::replica::append::{ProduceAppendError, ProduceAppendResult, ProduceRequestFields};
+use crate::replica::append::{ACKS_LEADER, ACKS_NONE, ProduceAppendError, ProduceAppendResult, ProduceRequestFields};
 use crate::replica::purgatory::{
-    DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, set_partition_error,
+    DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex, set_partition_error,
 };
 use crate::replica::verification::TxnVerificationResults;
 use crate::replica::{ReplicaManager, ReplicaManagerContext, resolve_topic_id};
@@ -30,7 +30,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 
 /// The first version with topic ids.
-const IDS_FROM: i16 = 13;
+const TOPIC_IDS_VERSION: i16 = 13;
 
 impl BrokerWideRequestHandler for ProduceRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
@@ -59,38 +59,47 @@ pub(crate) fn append_records(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,
     env: &ReplicaManagerContext,
-    &RequestContext { token, connection, ref header, .. }: &RequestContext,
+    caller: &RequestContext,
     request: ProduceRequest,
     verified: &TxnVerificationResults,
 ) {
+    let RequestContext { token, connection, ref header, .. } = *caller;
     let acks = request.acks;
     let params = ProduceRequestFields {
         acks,
         version: header.version,
         has_transactional_id: request.transactional_id.is_some(),
     };
+
     let mut pending = DelayedOperationResponse::Produce(ProduceResponse::default());
     let mut parked = Vec::new();
     let mut has_failed = false;
-    for (topic_at, topic) in request.topic_data.into_iter().enumerate() {
-        let found = resolve_topic_id(env.image, &topic.name, topic.topic_id);
-        // An id of zeros is unknown too.
-        let found = found.map_err(|error| if header.version >= IDS_FROM { ErrorCode::UnknownTopicId } else { error });
+    for (topic_index, topic) in request.topic_data.into_iter().enumerate() {
+        let topic_id = match resolve_topic_id(env.image, &topic.name, topic.topic_id) {
+            // An id of zeros is unknown too.
+            Err(_) if header.version >= TOPIC_IDS_VERSION => Err(ErrorCode::UnknownTopicId),
+            resolved => resolved,
+        };
         let topic_response = TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id);
         add_topic_response(&mut pending, topic_response);
-        for (partition_at, data) in topic.partition_data.into_iter().enumerate() {
-            let at = (topic_at, partition_at);
-            let id = PartitionId::new(found.unwrap_or(TopicId::NONE), data.index);
-            let outcome = found.map_err(ProduceAppendError::from_code).and_then(|_| {
-                let guard = verified.get(&id).copied().transpose();
-                replicas.append_from_client(cx, env, id, data.records.as_ref(), params, guard)
+
+        for (partition_index, data) in topic.partition_data.into_iter().enumerate() {
+            let id = PartitionId::new(topic_id.unwrap_or(TopicId::NONE), data.index);
+            let outcome = topic_id.map_err(ProduceAppendError::from_code).and_then(|_| {
+                let verification = verified.get(&id).copied().transpose();
+                replicas.append_from_client(cx, env, id, data.records.as_ref(), params, verification)
             });
-            let waiting = add_partition_result(&mut pending, at, env, id, acks, outcome);
-            has_failed |= waiting.is_err();
-            parked.extend(waiting.ok().flatten());
+
+            let at = ResponseIndex { topic: topic_index, partition: partition_index };
+            match &outcome {
+                Ok(written) => parked.extend(wait_for_acks(env, at, id, acks, written)),
+                Err(_) => has_failed = true,
+            }
+            add_partition_result(&mut pending, at, env, id, outcome);
         }
     }
-    if acks == 0 {
+
+    if acks == ACKS_NONE {
         cx.push_effect(Effect::NoResponse { token });
         if has_failed {
             // The only way to report an error to a client with acks=0 (KafkaApis.handleProduceRequest).
@@ -98,10 +107,13 @@ pub(crate) fn append_records(
         }
         return;
     }
-    let deadline = (acks != 1).then(|| cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0)));
-    let waits: Vec<PartitionId> = parked.iter().map(|waiting: &ParkedRequestPartition| waiting.partition).collect();
+
+    // With acks=1 the request waits for the local disk, however long that takes.
+    let timeout_ms = u64::try_from(request.timeout_ms).unwrap_or(0);
+    let deadline = (acks != ACKS_LEADER).then(|| cx.now.plus_millis(timeout_ms));
+    let partitions: Vec<PartitionId> = parked.iter().map(|waiting| waiting.partition).collect();
     if replicas.park_client_request(cx, token, connection, deadline, pending, parked).is_some() {
-        for id in waits {
+        for id in partitions {
             // The records may already be persisted, if they are duplicates.
             replicas.complete_persisted_waits(cx, env, id);
             replicas.complete_replicated_waits(cx, env, id);
@@ -115,60 +127,59 @@ fn invalid_record_to_wire(error: InvalidRecordError) -> BatchIndexAndErrorMessag
         .with_batch_index_error_message(Some(StrBytes::from_string(error.message)))
 }
 
+/// Adds a topic without partitions to the response.
 fn add_topic_response(pending: &mut DelayedOperationResponse, topic: TopicProduceResponse) {
     if let DelayedOperationResponse::Produce(response) = pending {
         response.responses.push(topic);
     }
 }
 
-/// Stores a partition's result. Returns what it waits for, if it waits.
-fn add_partition_result(
-    pending: &mut DelayedOperationResponse,
-    at: (usize, usize),
+/// What the response waits for after an append; `None` if it need not wait.
+fn wait_for_acks(
     env: &ReplicaManagerContext,
+    at: ResponseIndex,
     id: PartitionId,
     acks: i16,
+    written: &ProduceAppendResult,
+) -> Option<ParkedRequestPartition> {
+    // A duplicate waits too: the first copy may not be replicated yet.
+    let skips_wait = written.is_duplicate && env.config.has_mutant(Mutant::DuplicateAckedAtOnce);
+    if acks == ACKS_NONE || skips_wait {
+        return None;
+    }
+
+    let is_leader_enough = acks == ACKS_LEADER || env.config.has_mutant(Mutant::AckBeforeIsr);
+    let wait_for = if is_leader_enough { PurgatoryCondition::Persisted } else { PurgatoryCondition::Replicated };
+    Some(ParkedRequestPartition { at, partition: id, offset: written.next_offset, wait_for, is_done: false })
+}
+
+/// Adds a partition's offsets or its error to the response, as the next partition of its topic.
+fn add_partition_result(
+    pending: &mut DelayedOperationResponse,
+    at: ResponseIndex,
+    env: &ReplicaManagerContext,
+    id: PartitionId,
     outcome: Result<ProduceAppendResult, ProduceAppendError>,
-) -> Result<Option<ParkedRequestPartition>, ()> {
-    let mut result = PartitionProduceResponse::default()
-        .with_index(id.partition)
-        .with_base_offset(-1)
-        .with_log_append_time_ms(-1)
-        .with_log_start_offset(-1);
-    let mut error_code = None;
-    let mut waiting = None;
-    match outcome {
-        Ok(written) => {
-            result.base_offset = written.first_offset;
-            result.log_append_time_ms = written.log_append_time_ms;
-            result.log_start_offset = written.log_start;
-            let is_leader_enough = acks == 1 || env.config.has_mutant(Mutant::AckBeforeIsr);
-            let wait_for =
-                if is_leader_enough { PurgatoryCondition::Persisted } else { PurgatoryCondition::Replicated };
-            let waits = !(written.is_duplicate && env.config.has_mutant(Mutant::DuplicateAckedAtOnce));
-            waiting = (acks != 0 && waits).then_some(ParkedRequestPartition {
-                at,
-                partition: id,
-                offset: written.next_offset,
-                wait_for,
-                is_done: false,
-            });
-        }
-        Err(error) => {
-            result.log_start_offset = error.log_start;
-            result.error_message = error.message.map(StrBytes::from_string);
-            result.record_errors = error.record_errors.into_iter().map(invalid_record_to_wire).collect();
-            error_code = Some(error.code);
-        }
-    }
+) {
+    let error_code = outcome.as_ref().err().map(|error| error.code);
+    let result = PartitionProduceResponse::default().with_index(id.partition);
+    let result = match outcome {
+        Ok(written) => result
+            .with_base_offset(written.first_offset)
+            .with_log_append_time_ms(written.log_append_time_ms)
+            .with_log_start_offset(written.log_start),
+        Err(error) => result
+            .with_base_offset(-1)
+            .with_log_append_time_ms(-1)
+            .with_log_start_offset(error.log_start)
+            .with_error_message(error.message.map(StrBytes::from_string))
+            .with_record_errors(error.record_errors.into_iter().map(invalid_record_to_wire).collect()),
+    };
+
     if let DelayedOperationResponse::Produce(response) = pending {
-        response.responses[at.0].partition_responses.push(result);
+        response.responses[at.topic].partition_responses.push(result);
     }
-    match error_code {
-        Some(code) => {
-            set_partition_error(pending, at, code, env.image, id);
-            Err(())
-        }
-        None => Ok(waiting),
+    if let Some(code) = error_code {
+        set_partition_error(pending, at, code, env.image, id);
     }
 }

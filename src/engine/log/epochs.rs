@@ -42,6 +42,7 @@ impl LeaderEpochCache {
         if epoch < 0 || start_offset < 0 {
             return false;
         }
+
         let before = self.entries.len();
         while self.entries.last().is_some_and(|last| last.epoch > epoch || last.start_offset >= start_offset) {
             // A repeated entry is not a change.
@@ -50,7 +51,9 @@ impl LeaderEpochCache {
             }
             self.entries.pop();
         }
+
         if self.entries.last().is_some_and(|last| last.epoch == epoch) {
+            // The epoch has begun earlier.
             return self.entries.len() != before;
         }
         self.entries.push(EpochEntry { epoch, start_offset });
@@ -69,6 +72,7 @@ impl LeaderEpochCache {
         if epoch < 0 {
             return UNKNOWN_EPOCH_END;
         }
+
         let higher = self.entries.partition_point(|entry| entry.epoch <= epoch);
         let floor = higher.checked_sub(1).map(|index| self.entries[index].epoch);
         match (floor, self.entries.get(higher)) {
@@ -78,25 +82,27 @@ impl LeaderEpochCache {
         }
     }
 
-    /// Removes epochs that start at or after the new log end offset.
+    /// Removes epochs that start at or after the new log end offset. Returns whether anything changed.
     pub(super) fn truncate_from_end(&mut self, end_offset: i64) -> bool {
         let before = self.entries.len();
         self.entries.truncate(self.entries.partition_point(|entry| entry.start_offset < end_offset));
         self.entries.len() != before
     }
 
-    /// Removes epochs that end before the new log start offset. The epoch that contains it starts there.
+    /// Removes epochs that end before the new log start offset. The epoch that contains it starts there. Returns
+    /// whether anything changed.
     pub(super) fn truncate_from_start(&mut self, start_offset: i64) -> bool {
         let after = self.entries.partition_point(|entry| entry.start_offset <= start_offset);
         if after == 0 || (after == 1 && self.entries[0].start_offset == start_offset) {
             return false;
         }
+
         self.entries.drain(..after - 1);
         self.entries[0].start_offset = start_offset;
         true
     }
 
-    /// Removes all epochs.
+    /// Removes all epochs. Returns whether there were any.
     pub(super) fn clear(&mut self) -> bool {
         let changed = !self.entries.is_empty();
         self.entries = Vec::new();
@@ -119,6 +125,7 @@ impl LeaderEpochCache {
         if from.try_get_u8().ok()? != VERSION || !from.len().is_multiple_of(ENTRY_SIZE) {
             return None;
         }
+
         let mut entries: Vec<EpochEntry> = Vec::with_capacity(from.len() / ENTRY_SIZE);
         while from.has_remaining() {
             let entry = EpochEntry { epoch: from.get_i32(), start_offset: from.get_i64() };

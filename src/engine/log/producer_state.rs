@@ -20,6 +20,9 @@ use std::collections::BTreeMap;
 const BATCHES_TO_RETAIN: usize = 5;
 const ENCODED_BATCH_BYTES: usize = 24;
 const ENCODED_ENTRY_BYTES: usize = 34;
+/// The types of control records that end a transaction (`ControlRecordType`).
+const ABORT_MARKER: i16 = 0;
+const COMMIT_MARKER: i16 = 1;
 
 /// A remembered batch of a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,12 +47,15 @@ impl ProducerBatchMetadata {
     }
 }
 
+/// What a log remembers of one producer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct ProducerStateEntry {
     epoch: i16,
+    /// Its last batches in this epoch, oldest first.
     batches: Vec<ProducerBatchMetadata>,
     last_timestamp: i64,
     coordinator_epoch: i32,
+    /// The offset of the first record of its open transaction.
     transaction_first_offset: Option<i64>,
 }
 
@@ -64,6 +70,7 @@ impl ProducerStateEntry {
         }
     }
 
+    /// Sets the producer's epoch. Sequence numbers start again in a new one, so the batches are forgotten.
     fn update_epoch(&mut self, epoch: i16) {
         if self.epoch != epoch {
             self.epoch = epoch;
@@ -71,10 +78,12 @@ impl ProducerStateEntry {
         }
     }
 
+    /// The sequence number of its last record; −1 if it has none in this epoch.
     fn last_sequence(&self) -> i32 {
         self.batches.last().map_or(-1, |batch| batch.last_sequence)
     }
 
+    /// Whether a batch may start with this sequence number; numbers wrap from the maximum to zero.
     fn is_next_sequence(&self, sequence: i32) -> bool {
         let last = self.last_sequence();
         i64::from(sequence) == i64::from(last) + 1 || (sequence == 0 && last == i32::MAX)
@@ -106,16 +115,19 @@ impl EndTxnMarker {
         if !EndTxnMarker::is_marker_batch(&batch.header) {
             return None;
         }
+
         let record = records::decode(batch).ok()?.into_iter().next()?;
         let mut key = record.key?;
         let mut value = record.value?;
-        key.try_get_i16().ok()?;
+
+        let _key_version = key.try_get_i16().ok()?;
         let is_commit = match key.try_get_i16().ok()? {
-            0 => false,
-            1 => true,
+            ABORT_MARKER => false,
+            COMMIT_MARKER => true,
             _ => return None,
         };
-        value.try_get_i16().ok()?;
+
+        let _value_version = value.try_get_i16().ok()?;
         Some(EndTxnMarker { is_commit, coordinator_epoch: value.try_get_i32().ok()? })
     }
 }
@@ -130,8 +142,16 @@ pub fn is_commit_marker(batch: &Batch) -> Option<bool> {
 pub(super) struct PartlyAppliedTxnMarker {
     pub(super) offset: i64,
     producer_id: i64,
-    /// First offset of the transaction, and the last stable offset after it; `None` if none was open.
-    transaction: Option<(i64, i64)>,
+    /// The transaction that it ends; `None` if none was open.
+    transaction: Option<EndedTransaction>,
+}
+
+/// What is needed of a transaction if its marker turns out to abort it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct EndedTransaction {
+    first_offset: i64,
+    /// The last stable offset after its end.
+    last_stable_offset: i64,
 }
 
 /// The producers of a log and their transactions.
@@ -158,6 +178,7 @@ impl ProducerStateManager {
         if producer.epoch != header.producer_epoch {
             return None;
         }
+
         let first = header.base_sequence;
         let last = header.last_sequence();
         producer.batches.iter().find(|batch| batch.last_sequence == last && batch.first_sequence() == first).copied()
@@ -176,13 +197,14 @@ impl ProducerStateManager {
         let Some(producer) = self.producers.get(&header.producer_id).filter(|_| header.has_producer_id()) else {
             return false;
         };
-        match producer.batches.last() {
-            Some(_) => match producer.batches.iter().rev().find(|batch| batch.last_offset < committed) {
-                Some(last) => last.last_offset == header.last_offset(),
-                // All remembered batches can be truncated.
-                None => !header.is_control(),
-            },
-            None => header.is_control() && header.producer_epoch == producer.epoch,
+        if producer.batches.is_empty() {
+            return header.is_control() && header.producer_epoch == producer.epoch;
+        }
+
+        match producer.batches.iter().rev().find(|batch| batch.last_offset < committed) {
+            Some(last) => last.last_offset == header.last_offset(),
+            // All remembered batches can be truncated.
+            None => !header.is_control(),
         }
     }
 
@@ -195,9 +217,11 @@ impl ProducerStateManager {
     /// Checks a producer's batch. Sequence numbers are checked for clients only (`AppendOrigin.CLIENT`).
     pub(super) fn check_batch(&self, header: &BatchHeader, from_client: bool) -> Result<(), ProducerStateError> {
         let reject = |code, message: String| Err(ProducerStateError { code, message });
+        // An unknown producer may start with any sequence number: its state may have expired.
         let Some(producer) = self.producers.get(&header.producer_id) else { return Ok(()) };
         let id = header.producer_id;
         let epoch = header.producer_epoch;
+
         if epoch < producer.epoch {
             let message = format!("producer {id} writes in epoch {epoch}, and is in epoch {} already", producer.epoch);
             return reject(ErrorCode::InvalidProducerEpoch, message);
@@ -206,6 +230,7 @@ impl ProducerStateManager {
             let message = format!("producer {id} has a transaction open and writes outside of it");
             return reject(ErrorCode::InvalidTxnState, message);
         }
+
         if !from_client || header.is_control() {
             return Ok(());
         }
@@ -242,20 +267,25 @@ impl ProducerStateManager {
         if !header.has_producer_id() {
             return None;
         }
+
         let id = header.producer_id;
         let producer =
             self.producers.entry(id).or_insert_with(|| Box::new(ProducerStateEntry::new(header.producer_epoch)));
         producer.update_epoch(header.producer_epoch);
         producer.last_timestamp = header.max_timestamp;
+
         if header.is_control() {
             if !header.is_transactional() {
                 return None;
             }
             let offset = header.last_offset();
-            let first = producer.transaction_first_offset.take();
-            let transaction = first.map(|first| (first, self.transactions.end_transaction(id, first, offset)));
+            let transaction = producer.transaction_first_offset.take().map(|first_offset| {
+                let last_stable_offset = self.transactions.end_transaction(id, first_offset, offset);
+                EndedTransaction { first_offset, last_stable_offset }
+            });
             return Some(PartlyAppliedTxnMarker { offset, producer_id: id, transaction });
         }
+
         if producer.batches.len() == BATCHES_TO_RETAIN {
             producer.batches.remove(0);
         }
@@ -265,6 +295,7 @@ impl ProducerStateManager {
             offset_delta: header.last_offset_delta,
             timestamp: header.max_timestamp,
         });
+
         // An empty batch after compaction belongs to a transaction that has ended.
         let begins = header.is_transactional() && header.record_count > 0;
         if begins && producer.transaction_first_offset.is_none() {
@@ -274,12 +305,13 @@ impl ProducerStateManager {
         None
     }
 
-    /// Adds the content of an applied marker. In the order of offsets.
+    /// Adds the content of a marker whose header was applied. Markers have to come in the order of their offsets.
     pub(super) fn apply_marker_content(&mut self, unresolved: PartlyAppliedTxnMarker, marker: EndTxnMarker) {
         if let Some(producer) = self.producers.get_mut(&unresolved.producer_id) {
             producer.coordinator_epoch = producer.coordinator_epoch.max(marker.coordinator_epoch);
         }
-        if let Some((first_offset, last_stable_offset)) = unresolved.transaction
+
+        if let Some(EndedTransaction { first_offset, last_stable_offset }) = unresolved.transaction
             && !marker.is_commit
         {
             self.transactions.add_aborted(AbortedTransaction {
@@ -318,6 +350,7 @@ impl ProducerStateManager {
         });
     }
 
+    /// Appends the stored form, for a checkpoint.
     pub(super) fn encode(&self, to: &mut BytesMut) {
         put_count(to, self.producers.len());
         for (&id, producer) in &self.producers {
@@ -337,10 +370,12 @@ impl ProducerStateManager {
         self.transactions.encode(to);
     }
 
+    /// Reads [`ProducerStateManager::encode`]; `None` if the bytes are invalid.
     pub(super) fn decode(from: &mut Bytes) -> Option<ProducerStateManager> {
         let mut producers = BTreeMap::new();
         let mut open = Vec::new();
         for _ in 0..read_count(from, ENCODED_ENTRY_BYTES)? {
+            // The count was checked without the batches of the producers before this one.
             if from.len() < ENCODED_ENTRY_BYTES {
                 return None;
             }
@@ -349,6 +384,7 @@ impl ProducerStateManager {
             producer.last_timestamp = from.get_i64();
             producer.coordinator_epoch = from.get_i32();
             producer.transaction_first_offset = Some(from.get_i64()).filter(|&first| first >= 0);
+
             for _ in 0..read_count(from, ENCODED_BATCH_BYTES)? {
                 producer.batches.push(ProducerBatchMetadata {
                     last_sequence: from.get_i32(),
@@ -357,9 +393,12 @@ impl ProducerStateManager {
                     timestamp: from.get_i64(),
                 });
             }
+
             open.extend(producer.transaction_first_offset.map(|first| (id, first)));
             producers.insert(id, Box::new(producer));
         }
+
+        // The index does not store its open transactions.
         let mut transactions = TransactionIndex::decode(from)?;
         for (id, first) in open {
             transactions.begin_transaction(id, first);

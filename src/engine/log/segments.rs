@@ -66,6 +66,7 @@ impl LogSegments {
         }
     }
 
+    /// Takes the limits for new segments from a topic's settings.
     pub(super) fn configure(&mut self, config: &TopicConfig) {
         self.segment_bytes = config.segment_bytes;
         self.segment_ms = match config.cleanup_compact {
@@ -89,29 +90,33 @@ impl LogSegments {
 
     /// Updates the segments after compaction up to an offset, with the remaining bytes of each. Merges small ones, up
     /// to `segment.bytes` (`Cleaner.groupSegmentsBySize`).
-    pub(super) fn apply_compaction(&mut self, left: &BTreeMap<i64, u64>, end: i64) {
+    pub(super) fn apply_compaction(&mut self, remaining_bytes: &BTreeMap<i64, u64>, end: i64) {
         let active = self.list.last().expect("a log has a segment").base_offset;
         let mut list: Vec<LogSegment> = Vec::with_capacity(self.list.len());
         let ends: Vec<i64> = self.list.iter().map(|segment| self.end_offset_of(segment)).collect();
+
         for (mut segment, segment_end) in self.list.drain(..).zip(ends) {
-            let is_done = segment_end <= end && segment.base_offset < active;
-            if is_done {
-                segment.size_bytes = left.get(&segment.base_offset).copied().unwrap_or(0);
+            let is_compacted = segment_end <= end && segment.base_offset < active;
+            if is_compacted {
+                segment.size_bytes = remaining_bytes.get(&segment.base_offset).copied().unwrap_or(0);
             }
-            let into = list.last_mut().filter(|into| {
-                is_done
-                    && into.size_bytes + segment.size_bytes <= self.segment_bytes
-                    && segment_end - into.base_offset <= i64::from(i32::MAX)
+
+            // Relative offsets in a segment have 32 bits.
+            let previous = list.last_mut().filter(|previous| {
+                is_compacted
+                    && previous.size_bytes + segment.size_bytes <= self.segment_bytes
+                    && segment_end - previous.base_offset <= i64::from(i32::MAX)
             });
-            match into {
-                Some(into) => {
-                    into.size_bytes += segment.size_bytes;
-                    into.max_timestamp = into.max_timestamp.max(segment.max_timestamp);
-                    into.written_ms = into.written_ms.max(segment.written_ms);
+            match previous {
+                Some(previous) => {
+                    previous.size_bytes += segment.size_bytes;
+                    previous.max_timestamp = previous.max_timestamp.max(segment.max_timestamp);
+                    previous.written_ms = previous.written_ms.max(segment.written_ms);
                 }
                 None => list.push(segment),
             }
         }
+
         self.list = list;
         self.size_bytes = self.list.iter().map(|segment| segment.size_bytes).sum();
     }
@@ -135,16 +140,18 @@ impl LogSegments {
         if active.size_bytes == 0 {
             return false;
         }
-        let full = active.size_bytes + batch_size(header) > self.segment_bytes;
-        let waited = match active.first_timestamp {
+
+        let is_full = active.size_bytes + batch_size(header) > self.segment_bytes;
+        let span_ms = match active.first_timestamp {
             first if first >= 0 => header.max_timestamp.saturating_sub(first),
             _ => 0,
         };
-        let old = u64::try_from(waited).is_ok_and(|waited| waited > self.segment_ms);
-        full || old || header.last_offset() - active.base_offset > i64::from(i32::MAX)
+        let is_old = u64::try_from(span_ms).is_ok_and(|span_ms| span_ms > self.segment_ms);
+        let exceeds_relative_offsets = header.last_offset() - active.base_offset > i64::from(i32::MAX);
+        is_full || is_old || exceeds_relative_offsets
     }
 
-    /// Starts a new segment.
+    /// Starts a new segment, unless the active one already starts at this offset or later.
     pub(super) fn roll(&mut self, base_offset: i64) {
         let active = self.active_mut();
         if active.base_offset < base_offset {
@@ -168,13 +175,14 @@ impl LogSegments {
     /// Truncates the segments to an end offset, with the number of removed bytes. The largest timestamp stays as an
     /// upper bound, so retention may wait longer, but never less.
     pub(super) fn truncate(&mut self, end_offset: i64, removed_bytes: u64) {
-        let mut rest = removed_bytes;
+        let mut bytes_to_remove = removed_bytes;
         while self.list.len() > 1 && self.active_mut().base_offset >= end_offset {
             let removed = self.list.pop().expect("more than one");
-            rest = rest.saturating_sub(removed.size_bytes);
+            bytes_to_remove = bytes_to_remove.saturating_sub(removed.size_bytes);
         }
+
         let active = self.active_mut();
-        active.size_bytes = active.size_bytes.saturating_sub(rest);
+        active.size_bytes = active.size_bytes.saturating_sub(bytes_to_remove);
         if active.size_bytes == 0 {
             *active = LogSegment::new(active.base_offset.min(end_offset));
         }
@@ -195,6 +203,7 @@ impl LogSegments {
         self.size_bytes = 0;
     }
 
+    /// Appends the stored form, for a checkpoint.
     pub(super) fn encode(&self, to: &mut BytesMut) {
         put_count(to, self.list.len());
         for segment in &self.list {
@@ -219,6 +228,7 @@ impl LogSegments {
                 written_ms: from.get_i64(),
             });
         }
+
         let rises = list.is_sorted_by(|a, b| a.base_offset < b.base_offset);
         let size_bytes = list.iter().try_fold(0_u64, |sum, segment| sum.checked_add(segment.size_bytes))?;
         let segment_bytes = config.segment_bytes;

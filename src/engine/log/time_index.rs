@@ -25,6 +25,7 @@ pub(super) struct TimeIndex {
     /// The largest timestamp so far; −1 if none.
     max_timestamp: i64,
     bytes_since_entry: u64,
+    /// The least distance between two entries.
     stride_bytes: u64,
 }
 
@@ -47,8 +48,10 @@ impl TimeIndex {
         if self.bytes_since_entry < self.stride_bytes {
             return;
         }
+
         self.bytes_since_entry = 0;
         self.entries.push(TimeIndexEntry { max_timestamp: self.max_timestamp, last_offset: header.last_offset() });
+
         if self.entries.len() >= ENTRIES_MAX {
             // The later entry of each pair stays, because it is valid for both.
             let mut position = 0;
@@ -69,9 +72,8 @@ impl TimeIndex {
     /// The largest known timestamp below an offset, and the offset from which on it is unknown.
     pub(super) fn max_timestamp_below(&self, offset: i64) -> Option<(i64, i64)> {
         let after = self.entries.partition_point(|entry| entry.last_offset < offset);
-        after
-            .checked_sub(1)
-            .map(|position| (self.entries[position].max_timestamp, self.entries[position].last_offset + 1))
+        let entry = &self.entries[after.checked_sub(1)?];
+        Some((entry.max_timestamp, entry.last_offset + 1))
     }
 
     /// Truncates the index to a log end offset. The batches from the returned offset on (from the log start offset, if
@@ -89,6 +91,7 @@ impl TimeIndex {
         self.entries.drain(..removed);
     }
 
+    /// Appends the stored form, for a checkpoint.
     pub(super) fn encode(&self, to: &mut BytesMut) {
         to.put_i64(self.max_timestamp);
         to.put_u64(self.bytes_since_entry);
@@ -100,6 +103,7 @@ impl TimeIndex {
         }
     }
 
+    /// Reads [`TimeIndex::encode`]; `None` if the bytes are invalid.
     pub(super) fn decode(from: &mut Bytes) -> Option<TimeIndex> {
         let max_timestamp = from.try_get_i64().ok()?;
         let bytes_since_entry = from.try_get_u64().ok()?;
@@ -107,6 +111,7 @@ impl TimeIndex {
         let count = read_count(from, ENTRY_SIZE)?;
         let entries: Vec<TimeIndexEntry> =
             (0..count).map(|_| TimeIndexEntry { max_timestamp: from.get_i64(), last_offset: from.get_i64() }).collect();
+
         let rises = entries.is_sorted_by(|a, b| a.max_timestamp <= b.max_timestamp && a.last_offset < b.last_offset);
         rises.then_some(TimeIndex { entries, max_timestamp, bytes_since_entry, stride_bytes })
     }

@@ -10,6 +10,9 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::collections::{BTreeSet, VecDeque};
 
+const ENCODED_UNREPLICATED_BYTES: usize = 16;
+const ENCODED_ABORTED_BYTES: usize = 32;
+
 /// An aborted transaction: consumers with read_committed skip this producer's records from `first_offset` to
 /// `last_offset`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,12 +102,14 @@ impl TransactionIndex {
                 found.push(*aborted);
             }
             if aborted.last_stable_offset >= upper {
+                // All later transactions start at or after this last stable offset.
                 break;
             }
         }
         found
     }
 
+    /// Appends the stored form, for a checkpoint.
     pub(super) fn encode(&self, to: &mut BytesMut) {
         // The producers contain the open transactions.
         put_count(to, self.unreplicated.len());
@@ -112,6 +117,7 @@ impl TransactionIndex {
             to.put_i64(ended.first_offset);
             to.put_i64(ended.marker_offset);
         }
+
         put_count(to, self.aborted.len());
         for aborted in &self.aborted {
             to.put_i64(aborted.producer_id);
@@ -121,13 +127,15 @@ impl TransactionIndex {
         }
     }
 
+    /// Reads [`TransactionIndex::encode`], which has no open transactions; `None` if the bytes are invalid.
     pub(super) fn decode(from: &mut Bytes) -> Option<TransactionIndex> {
         let mut unreplicated = VecDeque::new();
-        for _ in 0..read_count(from, 16)? {
+        for _ in 0..read_count(from, ENCODED_UNREPLICATED_BYTES)? {
             unreplicated.push_back(UnreplicatedTxn { first_offset: from.get_i64(), marker_offset: from.get_i64() });
         }
+
         let mut aborted = Vec::new();
-        for _ in 0..read_count(from, 32)? {
+        for _ in 0..read_count(from, ENCODED_ABORTED_BYTES)? {
             aborted.push(AbortedTransaction {
                 producer_id: from.get_i64(),
                 first_offset: from.get_i64(),
@@ -135,6 +143,7 @@ impl TransactionIndex {
                 last_stable_offset: from.get_i64(),
             });
         }
+
         Some(TransactionIndex { open: BTreeSet::new(), unreplicated, aborted })
     }
 }

@@ -6,7 +6,7 @@
 //! (`log/append/validation/mod.rs`).
 
 use super::verification::{self, VerificationGuard, to_produce_error};
-use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
+use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
 use crate::io::Ctx;
 use crate::log::{AppendError, InvalidRecordError};
 use crate::observe::EventKind;
@@ -14,6 +14,13 @@ use bytes::Bytes;
 use kafkarium_protocol::batch::{Batch, BatchError};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
+
+/// A producer waits for all in-sync replicas.
+const ACKS_ALL: i16 = -1;
+/// A producer waits for the leader.
+pub(crate) const ACKS_LEADER: i16 = 1;
+/// A producer gets no response.
+pub(crate) const ACKS_NONE: i16 = 0;
 
 /// The number of the zstd codec, which versions of Produce below 7 do not know.
 const ZSTD: i16 = 4;
@@ -110,9 +117,10 @@ impl ReplicaManager {
     ) -> Result<ProduceAppendResult, ProduceAppendError> {
         let guard =
             verification.map_err(|error| self.on_verification_failed(cx, id, records, error, params.version))?;
-        if !(-1..=1).contains(&params.acks) {
+        if !matches!(params.acks, ACKS_ALL | ACKS_NONE | ACKS_LEADER) {
             return Err(ProduceAppendError::from_code(ErrorCode::InvalidRequiredAcks));
         }
+
         if let Err(code) = self.check_leader_and_isr(cx, env, id, params.acks) {
             self.track_rejected_batch(cx, id, records, code);
             return Err(ProduceAppendError::from_code(code));
@@ -128,14 +136,18 @@ impl ReplicaManager {
         if cx.log_reader().is_disk_full(replica.log.id()) {
             return Err(self.on_disk_full(cx, id, records, params.version));
         }
+
         let batch = parse_batch(records, params.version)?;
         let header = batch.header;
         if header.is_transactional() && !params.has_transactional_id {
             return Err(ProduceAppendError::from_code(ErrorCode::TransactionalIdAuthorizationFailed));
         }
+
+        // A batch must not overtake one of its producer that was just refused (`rejected_batches.rs`).
         if let Some(code) = self.rejected.earlier_error(cx.now, id, &header) {
             return Err(ProduceAppendError::from_code(code));
         }
+
         let written = self.append_to_leader_log(cx, env, id, batch, guard)?;
         self.rejected.on_accepted(id, &header);
         Ok(written)
@@ -152,25 +164,33 @@ impl ReplicaManager {
     ) -> Result<ProduceAppendResult, ProduceAppendError> {
         let header = batch.header;
         let size = batch.size();
-        let replica = self.replica_mut(id).expect("just found");
+        let replica = self.replica_mut(id).expect("the leader was checked");
         let log_start = replica.log.start_offset();
+
         let is_in_transaction = header.is_transactional() && header.has_producer_id();
         if is_in_transaction && verification::is_enabled(env) {
             replica
                 .check_verified(&header, guard)
                 .map_err(|code| ProduceAppendError::from_log_error(code, log_start))?;
         }
+
         let old_end = replica.log.end_offset();
-        let epoch = replica.leader_epoch;
-        let appended = replica.log.append_as_leader(cx, vec![batch], epoch, &replica.config, true);
-        let appended = appended.map_err(|error| ProduceAppendError::from_log_error(error, log_start))?;
+        let leader_epoch = replica.leader_epoch;
+        let from_client = true;
+        let appended = replica
+            .log
+            .append_as_leader(cx, vec![batch], leader_epoch, &replica.config, from_client)
+            .map_err(|error| ProduceAppendError::from_log_error(error, log_start))?;
+
         if is_in_transaction {
+            // The transaction is open in the log now, so its next batches need no guard.
             replica.end_verification(header.producer_id);
         }
         if !appended.is_duplicate {
             self.count_records_in(size, header.record_count);
             self.on_leader_appended(cx, env, id, old_end);
         }
+
         Ok(ProduceAppendResult {
             first_offset: appended.first_offset,
             next_offset: appended.last_offset + 1,
@@ -199,8 +219,10 @@ impl ReplicaManager {
         if leader.is_under_min_isr(&replica.config) {
             return Err(ErrorCode::NotEnoughReplicas);
         }
+
         let old_end = replica.log.end_offset();
-        let appended = replica.log.append_as_leader(cx, batches, leader_epoch, &replica.config, false);
+        let from_client = false;
+        let appended = replica.log.append_as_leader(cx, batches, leader_epoch, &replica.config, from_client);
         let end = appended.map_err(|error| error.code)?.last_offset + 1;
         self.on_leader_appended(cx, env, id, old_end);
         Ok(end)
@@ -230,6 +252,7 @@ impl ReplicaManager {
             ErrorCode::NotLeaderOrFollower
         };
         self.track_rejected_batch(cx, id, records, code);
+
         let message = Some(format!("The disk of broker {} is full", cx.broker));
         ProduceAppendError { message, ..ProduceAppendError::from_code(code) }
     }
@@ -242,22 +265,23 @@ impl ReplicaManager {
         id: PartitionId,
         acks: i16,
     ) -> Result<(), ErrorCode> {
-        let replica = self.find_serving_replica(env, id, -1, RequiredReplicaRole::Leader)?;
+        let replica = self.find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)?;
         let leader = replica.as_leader().expect("the lookup returns only leaders");
-        if acks == -1 && leader.is_under_min_isr(&replica.config) {
+        if acks == ACKS_ALL && leader.is_under_min_isr(&replica.config) {
             self.emit_not_enough_replicas(cx, id);
             return Err(ErrorCode::NotEnoughReplicas);
         }
         Ok(())
     }
 
+    /// Remembers a batch that was refused with a retriable error, so that the next ones of its producer get it too.
     fn track_rejected_batch(&mut self, cx: &Ctx, id: PartitionId, records: Option<&Bytes>, code: ErrorCode) {
         if let Some(batch) = records.and_then(|records| Batch::parse_single(records).ok()) {
             self.rejected.record(cx.now, id, &batch.header, code);
         }
     }
 
-    /// Reported once until enough replicas are in sync again: a producer may retry a thousand times a second.
+    /// Reports too few in-sync replicas, once until there are enough again: a producer may retry a thousand times a second.
     fn emit_not_enough_replicas(&mut self, cx: &mut Ctx, id: PartitionId) {
         let leader = self.replica_mut(id).and_then(|replica| replica.as_leader_mut()).expect("just found");
         if !std::mem::replace(&mut leader.reported_under_min_isr, true) {
@@ -269,8 +293,8 @@ impl ReplicaManager {
 /// The batch for a partition, as far as the version of the request allows it (`ProduceRequest.validateRecords`).
 fn parse_batch(records: Option<&Bytes>, version: i16) -> Result<Batch, ProduceAppendError> {
     let batch = Batch::parse_single(records.ok_or(ErrorCode::InvalidRecord)?)?;
-    match batch.header.compression_number() == ZSTD && version < ZSTD_MIN_VERSION {
-        true => Err(ProduceAppendError::from_code(ErrorCode::UnsupportedCompressionType)),
-        false => Ok(batch),
+    if batch.header.compression_number() == ZSTD && version < ZSTD_MIN_VERSION {
+        return Err(ProduceAppendError::from_code(ErrorCode::UnsupportedCompressionType));
     }
+    Ok(batch)
 }

@@ -19,13 +19,17 @@ const KEY_PREFIX: &str = "replica/high-watermarks/";
 const LEGACY_KEY: &str = "replica/high-watermarks";
 /// How many logs, by their ids, share a value.
 const LOGS_PER_GROUP: u64 = 64;
+/// The size of a stored entry: a log's id and its high watermark.
+const ENTRY_BYTES: usize = 16;
 /// The shortest interval, in milliseconds, unless one was lowered.
 const INTERVAL_MS: u64 = 1_000;
 
 /// The stored high watermarks of a broker's logs, and the changes that are not written yet.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct HighWatermarkCheckpoint {
+    /// When the next regular write is due.
     due: Option<Instant>,
+    /// A high watermark was lowered, so this step writes.
     is_urgent: bool,
     /// The high watermarks as written, or as the next write has them.
     written: BTreeMap<LogId, i64>,
@@ -41,10 +45,13 @@ impl HighWatermarkCheckpoint {
         let mut checkpoint = HighWatermarkCheckpoint::default();
         if let Some(former) = read.meta_value(LEGACY_KEY) {
             checkpoint.written.extend(decode_entries(former));
+            // All of them are written again, in groups.
             checkpoint.groups = checkpoint.written.keys().map(|log| log.0 / LOGS_PER_GROUP).collect();
         }
-        let others = read.meta_keys(DIR_META_PREFIX).into_iter().filter(|key| key.contains(KEY_PREFIX));
-        for key in read.meta_keys(KEY_PREFIX).into_iter().chain(others) {
+
+        // The first directory has its values under the plain prefix, and each other one under a prefix of its own.
+        let in_other_dirs = read.meta_keys(DIR_META_PREFIX).into_iter().filter(|key| key.contains(KEY_PREFIX));
+        for key in read.meta_keys(KEY_PREFIX).into_iter().chain(in_other_dirs) {
             checkpoint.written.extend(read.meta_value(&key).into_iter().flat_map(decode_entries));
         }
         checkpoint
@@ -84,6 +91,7 @@ impl HighWatermarkCheckpoint {
         }
     }
 
+    /// Changes the high watermark that the next write has for a log.
     fn set(&mut self, log: LogId, high_watermark: i64) {
         if self.written.insert(log, high_watermark) != Some(high_watermark) {
             self.groups.insert(log.0 / LOGS_PER_GROUP);
@@ -96,15 +104,18 @@ impl HighWatermarkCheckpoint {
         self.write_changed(cx);
     }
 
+    /// Writes the groups that have changed, each in the directory of its logs, and deletes those that are empty.
     fn write_changed(&mut self, cx: &mut Ctx) {
         for group in std::mem::take(&mut self.groups) {
             let logs = LogId(group * LOGS_PER_GROUP)..LogId((group + 1) * LOGS_PER_GROUP);
             let key = dir_meta_key(logs.start.dir(), &format!("{KEY_PREFIX}{group}"));
+
             let mut value = BytesMut::new();
             for (log, high_watermark) in self.written.range(logs) {
                 value.put_u64(log.0);
                 value.put_i64(*high_watermark);
             }
+
             cx.write(match value.is_empty() {
                 true => StorageOp::DeleteMeta { key },
                 false => StorageOp::PutMeta { key, value: value.freeze() },
@@ -113,8 +124,15 @@ impl HighWatermarkCheckpoint {
     }
 }
 
+/// Reads the logs and high watermarks of a stored value.
 fn decode_entries(mut value: Bytes) -> impl Iterator<Item = (LogId, i64)> {
-    std::iter::from_fn(move || (value.remaining() >= 16).then(|| (LogId(value.get_u64()), value.get_i64())))
+    std::iter::from_fn(move || {
+        if value.remaining() < ENTRY_BYTES {
+            return None;
+        }
+        let log = LogId(value.get_u64());
+        Some((log, value.get_i64()))
+    })
 }
 
 impl ReplicaManager {
@@ -138,6 +156,7 @@ impl ReplicaManager {
             self.timers.cancel(at, ReplicaManagerTimer::Checkpoint);
         }
         self.checkpoint.is_urgent = false;
+
         for id in std::mem::take(&mut self.checkpoint.changed) {
             if let Some(replica) = self.partitions.get(&id) {
                 self.checkpoint.set(replica.log.id(), replica.high_watermark);

@@ -41,18 +41,22 @@ impl ReplicaManager {
             None if env.config.cleaner_enabled && self.begin_cleaning(cx) => PAUSE_MS,
             None => env.config.cleaner_backoff_ms,
         };
+
         self.timers.set(cx.now.plus_millis(pause_ms), ReplicaManagerTimer::Cleaner);
     }
 
-    /// Returns whether to continue at once, with this log or the next.
+    /// Cleans the next slice of a pass. Returns whether to continue at once, with this log or the next.
     fn continue_cleaning(&mut self, cx: &mut Ctx, id: PartitionId, mut cleaning: CleaningPass) -> bool {
         self.mark_for_maintenance(id);
+
+        // The pass is dropped if the log has begun to move, is gone, or is no longer compacted.
         if self.is_moving(id) {
             return true;
         }
         let Some(replica) = self.partitions.get_mut(&id).filter(|replica| replica.config.cleanup_compact) else {
             return true;
         };
+
         let config = std::sync::Arc::clone(&replica.config);
         match replica.log.continue_cleaning(cx, &mut cleaning, &config) {
             Ok(CleaningStepResult::InProgress) => self.cleaner.in_progress = Some((id, cleaning)),

@@ -8,8 +8,7 @@
 //!
 //! Not here: the choice of another leader (`controller/damaged/mod.rs`), and the metadata log (`quorum/recovering_voter.rs`).
 
-use super::partition::Replica;
-use super::{ReplicaManager, ReplicaManagerContext};
+use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext};
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::PartitionState;
@@ -79,15 +78,17 @@ impl DamagedReplicaTracker {
         info: &StoreLogSummary,
         config: &TopicConfig,
     ) -> Result<PartitionLog, LogReadError> {
-        let mut tries = 0;
+        let mut removed_ranges = 0;
         loop {
             let error = match PartitionLog::recover(info, cx.log_reader(), config) {
                 Ok(log) => return Ok(log),
                 Err(error) => error,
             };
-            let range = error.damaged.clone().filter(|range| !range.is_empty() && tries < DAMAGED_RANGES_MAX);
+
+            let range = error.damaged.clone().filter(|range| !range.is_empty() && removed_ranges < DAMAGED_RANGES_MAX);
             let Some(range) = range else { return Err(error) };
-            tries += 1;
+
+            removed_ranges += 1;
             self.record_damage(cx, info.partition, &range, &error.reason);
             damaged::remove_damaged_range(cx, info, &range);
         }
@@ -98,13 +99,18 @@ impl DamagedReplicaTracker {
         let loss =
             LostLogRange { from: range.start, until: Some(range.end), is_certain: true, reason: reason.to_owned() };
         emit_log_damaged(cx, id, &loss);
+
+        // A replica has one loss, which spans all of its damaged ranges. An unknown end stays unknown.
         let damaged = self.replicas.entry(id).or_insert_with(|| DamagedReplica::new(loss.clone()));
         damaged.loss.from = damaged.loss.from.min(loss.from);
         damaged.loss.until = damaged.loss.until.zip(loss.until).map(|(known, found)| known.max(found));
         damaged.loss.is_certain = true;
+
         let losses =
             StoreDataLoss { partitions: BTreeMap::from([(id, damaged.loss.clone())]), ..StoreDataLoss::default() };
-        losses.to_ops().into_iter().for_each(|op| cx.write(op));
+        for op in losses.to_ops() {
+            cx.write(op);
+        }
     }
 
     /// All losses, for a registration.
@@ -145,12 +151,14 @@ impl ReplicaManager {
             if known.is_some_and(|damaged| damaged.ranges.contains(&range)) {
                 continue;
             }
+
             self.damages.record_damage(cx, id, &range, &error.reason);
             let damaged = self.damages.replicas.get_mut(&id).expect("just found");
             damaged.ranges.push(range);
             damaged.is_in_metadata = false;
             damaged.is_truncated = false;
             self.damages.has_new_damage = true;
+
             if env.image.partition(id).is_some_and(|state| is_damaged_leader(env, state)) {
                 self.accept_data_loss(cx, id);
             }
@@ -160,14 +168,16 @@ impl ReplicaManager {
         }
     }
 
-    /// If nothing in the store could be read, every replica of this broker is damaged: records each one separately.
-    pub(super) fn mark_all_replicas_damaged(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
+    /// Compares the losses with the complete metadata, and drops those of replicas that this broker no longer has. If
+    /// nothing in the store could be read, every replica is damaged: records each one separately.
+    pub(super) fn reconcile_store_damage(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         let is_removed =
             |id: &PartitionId| env.image.partition(*id).is_none_or(|state| !state.replicas.contains(&env.broker));
-        let needless: Vec<PartitionId> = self.damages.replicas.keys().copied().filter(is_removed).collect();
-        for id in needless {
+        let removed: Vec<PartitionId> = self.damages.replicas.keys().copied().filter(is_removed).collect();
+        for id in removed {
             self.clear_damage(cx, id);
         }
+
         let Some(reason) = self.damages.store_loss_reason.take() else { return };
         let mut losses = StoreDataLoss::default();
         for (id, _, _) in env.image.partitions().filter(|(_, _, state)| state.is_replica_damaged(env.broker)) {
@@ -178,7 +188,11 @@ impl ReplicaManager {
                 DamagedReplica::new(loss)
             });
         }
-        losses.to_ops().into_iter().for_each(|op| cx.write(op));
+
+        // The loss of the store is cleared last, so that a crash in between forgets nothing.
+        for op in losses.to_ops() {
+            cx.write(op);
+        }
         cx.write(data_loss::clear_store_loss_op());
     }
 
@@ -209,6 +223,7 @@ impl ReplicaManager {
         for range in &damaged.ranges {
             replica.log.remove_damaged_range(cx, range);
         }
+
         let LostLogRange { from, until, is_certain, .. } = damaged.loss;
         cx.emit(EventKind::LeadsWithLoss { partition: id, from, until, is_certain });
         self.clear_damage(cx, id);
@@ -222,12 +237,14 @@ impl ReplicaManager {
             return;
         };
         let from = damaged.loss.from;
-        let is_done = std::mem::replace(&mut damaged.is_truncated, true);
+        let was_truncated = std::mem::replace(&mut damaged.is_truncated, true);
         damaged.ranges.clear();
-        if is_done || from >= replica.log.end_offset() {
+
+        if was_truncated || from >= replica.log.end_offset() {
             return;
         }
         if replica.log.truncate(cx, from, TruncationReason::Damaged).is_err() {
+            // The log cannot be read for the truncation, so all of it is fetched again.
             let start_offset = replica.log.start_offset();
             replica.log.reset_to_offset(cx, start_offset, TruncationReason::Damaged);
         }
@@ -237,14 +254,15 @@ impl ReplicaManager {
     /// Logs whose partitions the metadata does not know.
     pub(crate) fn orphan_logs(&self, image: &MetadataImage) -> Vec<OrphanLog> {
         // Logs of removed partitions that are about to be deleted do not count.
-        let unknown =
-            self.partitions.iter().filter(|(id, _)| image.partition(**id).is_none() && !self.backlog.contains(**id));
-        let found = |(id, replica): (&PartitionId, &Replica)| OrphanLog {
-            partition: *id,
-            topic: replica.topic.to_string(),
-            leader_epoch: replica.log.last_epoch().unwrap_or(-1),
-        };
-        unknown.map(found).collect()
+        let is_orphan = |id: PartitionId| image.partition(id).is_none() && !self.backlog.contains(id);
+        self.replicas()
+            .filter(|(id, _)| is_orphan(*id))
+            .map(|(partition, replica)| OrphanLog {
+                partition,
+                topic: replica.topic.to_string(),
+                leader_epoch: replica.log.last_epoch().unwrap_or(NO_LEADER_EPOCH),
+            })
+            .collect()
     }
 
     /// Nothing is missing any more, or it is not needed.
@@ -255,6 +273,7 @@ impl ReplicaManager {
     }
 }
 
+/// Whether this broker leads with a damaged replica, which the controller allows only if no other is left.
 fn is_damaged_leader(env: &ReplicaManagerContext, state: &PartitionState) -> bool {
     state.leader == Some(env.broker) && state.is_replica_damaged(env.broker)
 }

@@ -21,8 +21,9 @@
 //! The connection keeps its order, so the response is lost if that of a later probe arrives first.
 
 use super::partition::ReplicaRoleState;
+use super::session::{INITIAL_SESSION_EPOCH, NO_SESSION_ID, next_session_epoch};
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaManager, ReplicaManagerContext};
+use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext};
 use crate::io::Ctx;
 use crate::observe::TruncationReason;
 use crate::rpc::{InFlightRpc, PeerRequestResult, RpcFailure, RpcPurpose, RpcTracker};
@@ -51,13 +52,22 @@ struct SentFetchPosition {
     since: i32,
 }
 
+/// A fetch without a response yet.
+#[derive(Debug, Clone, Copy)]
+struct InFlightFetch {
+    correlation_id: u64,
+    session_epoch: i32,
+}
+
 /// The fetches from one leader.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReplicaFetcher {
     session_id: i32,
+    /// The epoch of the next request.
     session_epoch: i32,
-    /// Correlation ids and session epochs of the pending requests, in order: one, or a second that completes it.
-    in_flight: VecDeque<(u64, i32)>,
+    /// The pending requests, in order: one, or a second that completes it.
+    in_flight: VecDeque<InFlightFetch>,
+    /// The end of the pause after a failed request.
     not_before: Option<Instant>,
     /// Partitions that are fetched from this leader.
     partitions: BTreeSet<PartitionId>,
@@ -76,9 +86,10 @@ pub(crate) struct ReplicaFetcher {
 }
 
 impl ReplicaFetcher {
+    /// Gives up the session and its pending requests. The next request opens a new one, with all positions.
     fn reset_session(&mut self) {
-        self.session_id = 0;
-        self.session_epoch = 0;
+        self.session_id = NO_SESSION_ID;
+        self.session_epoch = INITIAL_SESSION_EPOCH;
         self.in_flight.clear();
         self.sent.clear();
         self.to_forget.clear();
@@ -89,7 +100,8 @@ impl ReplicaFetcher {
     fn can_send(&self) -> bool {
         match self.in_flight.len() {
             0 => true,
-            1 => self.session_id != 0 && !self.to_send.is_empty(),
+            // A second request completes the waiting one, which is useful only with new positions.
+            1 => self.session_id != NO_SESSION_ID && !self.to_send.is_empty(),
             _ => false,
         }
     }
@@ -110,6 +122,7 @@ impl ReplicaManager {
         let Some(replica) = self.partitions.get(&id) else { return };
         let Some(leader) = replica.leader else { return };
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
+
         if fetcher.partitions.remove(&id) {
             fetcher.to_send.remove(&id);
             fetcher.unpersisted.remove(&id);
@@ -136,6 +149,7 @@ impl ReplicaManager {
         let Some(replica) = self.partitions.get(&id) else { return };
         let Some(leader) = replica.leader else { return };
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
+
         if replica.log.persisted_end() >= replica.log.end_offset() && fetcher.unpersisted.remove(&id) {
             fetcher.to_send.insert(id);
             self.touched_fetchers.insert(leader);
@@ -148,9 +162,11 @@ impl ReplicaManager {
             // A broker that has to register again fetches after that.
             return;
         }
+
         for leader in std::mem::take(&mut self.touched_fetchers) {
             let Some(mut fetcher) = self.fetchers.remove(&leader) else { continue };
             if fetcher.partitions.is_empty() && fetcher.in_flight.is_empty() {
+                // The fetcher has no more work, and is not put back.
                 continue;
             }
             // Positions that are too many for one request go with the next.
@@ -159,7 +175,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Returns whether a request was sent.
+    /// Sends a fetch with the positions that have changed, if the fetcher may send one. Returns whether it did.
     fn send_fetch(
         &self,
         cx: &mut Ctx,
@@ -173,37 +189,23 @@ impl ReplicaManager {
         if !fetcher.can_send() || is_backing_off || !cx.log_reader().has_write_capacity() {
             return false;
         }
-        let forgets_epoch = cx.has_mutant(Mutant::LastFetchedEpochLost) && fetcher.session_epoch > 0;
-        let mut partitions = Vec::with_capacity(fetcher.to_send.len().min(env.config.partitions_per_step));
-        while partitions.len() < env.config.partitions_per_step
-            && let Some(id) = fetcher.to_send.pop_first()
-        {
-            let Some(replica) = self.partitions.get(&id) else { continue };
-            let end = replica.log.end_offset();
-            if replica.log.persisted_end() < end {
-                fetcher.unpersisted.insert(id);
-                continue;
-            }
-            partitions.push(ReplicaFetchPartition {
-                partition: id,
-                current_leader_epoch: replica.leader_epoch,
-                fetch_offset: end,
-                last_fetched_epoch: if forgets_epoch { -1 } else { replica.log.last_epoch().unwrap_or(-1) },
-                log_start_offset: replica.log.start_offset(),
-                max_bytes: env.config.replica_fetch_max_bytes,
-            });
-        }
-        let has_changes = !partitions.is_empty() || (!fetcher.sent.is_empty() && fetcher.in_flight.is_empty());
-        if !fetcher.unpersisted.is_empty() || !has_changes {
+
+        let partitions = self.take_fetch_positions(cx, env, fetcher);
+        let needs_waiting_request = !fetcher.sent.is_empty() && fetcher.in_flight.is_empty();
+        let has_request = !partitions.is_empty() || needs_waiting_request;
+        if !fetcher.unpersisted.is_empty() || !has_request {
+            // The session pauses until all fetched records are persisted. The positions go with a later request.
             fetcher.to_send.extend(partitions.iter().map(|partition| partition.partition));
             return false;
         }
+
         for partition in &partitions {
             let leader_epoch = partition.current_leader_epoch;
             let offset = partition.fetch_offset;
             let position = SentFetchPosition { leader_epoch, offset, since: fetcher.session_epoch };
             fetcher.sent.insert(partition.partition, position);
         }
+
         let request = ReplicaFetchRequest {
             replica: env.broker,
             broker_epoch,
@@ -216,10 +218,44 @@ impl ReplicaManager {
             forgotten: std::mem::take(&mut fetcher.to_forget).into_iter().collect(),
         };
         let request = PeerRequest::ReplicaFetch(request);
-        let id = rpc.send_request(cx, leader, RpcPurpose::ReplicaFetch, request, probe_interval_ms(env));
-        fetcher.in_flight.push_back((id, fetcher.session_epoch));
-        fetcher.session_epoch = fetcher.session_epoch.checked_add(1).unwrap_or(1);
+        let correlation_id = rpc.send_request(cx, leader, RpcPurpose::ReplicaFetch, request, probe_interval_ms(env));
+
+        fetcher.in_flight.push_back(InFlightFetch { correlation_id, session_epoch: fetcher.session_epoch });
+        fetcher.session_epoch = next_session_epoch(fetcher.session_epoch);
         true
+    }
+
+    /// Takes the positions for one request from the fetcher's queue. A partition whose records are not persisted yet
+    /// waits for that instead.
+    fn take_fetch_positions(
+        &self,
+        cx: &Ctx,
+        env: &ReplicaManagerContext,
+        fetcher: &mut ReplicaFetcher,
+    ) -> Vec<ReplicaFetchPartition> {
+        let forgets_epoch = cx.has_mutant(Mutant::LastFetchedEpochLost) && fetcher.session_epoch > 0;
+        let mut partitions = Vec::with_capacity(fetcher.to_send.len().min(env.config.partitions_per_step));
+        while partitions.len() < env.config.partitions_per_step
+            && let Some(id) = fetcher.to_send.pop_first()
+        {
+            let Some(replica) = self.partitions.get(&id) else { continue };
+            let end = replica.log.end_offset();
+            if replica.log.persisted_end() < end {
+                fetcher.unpersisted.insert(id);
+                continue;
+            }
+
+            let last_epoch = if forgets_epoch { None } else { replica.log.last_epoch() };
+            partitions.push(ReplicaFetchPartition {
+                partition: id,
+                current_leader_epoch: replica.leader_epoch,
+                fetch_offset: end,
+                last_fetched_epoch: last_epoch.unwrap_or(NO_LEADER_EPOCH),
+                log_start_offset: replica.log.start_offset(),
+                max_bytes: env.config.replica_fetch_max_bytes,
+            });
+        }
+        partitions
     }
 
     /// The response to a fetch or a probe, or its failure.
@@ -232,8 +268,11 @@ impl ReplicaManager {
     ) {
         let leader = result.request.to;
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
+        let Some(oldest) = fetcher.in_flight.front().map(|fetch| fetch.correlation_id) else { return };
         // Correlation ids rise, so a request before the oldest pending one belongs to an earlier session.
-        let Some(&(oldest, _)) = fetcher.in_flight.front().filter(|(id, _)| *id <= result.request.id) else { return };
+        if result.request.id < oldest {
+            return;
+        }
         self.touched_fetchers.insert(leader);
 
         if result.outcome.is_ok() && result.request.id != oldest {
@@ -241,17 +280,22 @@ impl ReplicaManager {
             fetcher.reset_session();
             return;
         }
-        let Some(at) = fetcher.in_flight.iter().position(|(id, _)| *id == result.request.id) else { return };
 
+        // A probe is not among the pending requests, and its failure proves nothing.
+        let Some(index) = fetcher.in_flight.iter().position(|fetch| fetch.correlation_id == result.request.id) else {
+            return;
+        };
+
+        // An overdue response may only be slow: the follower keeps waiting, and a probe finds out whether it is lost.
         if matches!(result.outcome, Err(RpcFailure::TimedOut)) && !fetcher.partitions.is_empty() {
             rpc.track(InFlightRpc { deadline: cx.now.plus_millis(probe_interval_ms(env)), ..result.request });
-            if at == 0 {
+            if index == 0 {
                 send_probe(cx, rpc, env, leader);
             }
             return;
         }
 
-        let (_, request_epoch) = fetcher.in_flight.remove(at).expect("just found");
+        let request_epoch = fetcher.in_flight.remove(index).expect("just found").session_epoch;
         match result.outcome {
             Ok(PeerResponse::ReplicaFetch(ReplicaFetchResponse { error: ErrorCode::None, session_id, partitions })) => {
                 fetcher.session_id = session_id;
@@ -259,10 +303,11 @@ impl ReplicaManager {
                     self.on_partition_fetched(cx, env, leader, request_epoch, response);
                 }
             }
+            // The leader has lost the session, so a new one can start without a pause.
             Ok(PeerResponse::ReplicaFetch(ReplicaFetchResponse {
                 error: ErrorCode::FetchSessionIdNotFound | ErrorCode::InvalidFetchSessionEpoch,
                 ..
-            })) if fetcher.session_id != 0 => fetcher.reset_session(),
+            })) if fetcher.session_id != NO_SESSION_ID => fetcher.reset_session(),
             Ok(_) | Err(_) => {
                 fetcher.reset_session();
                 let at = cx.now.plus_millis(env.config.replica_fetch_backoff_ms);
@@ -272,7 +317,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Handles the leader's response for one partition.
+    /// Handles the leader's response for one partition. `request_epoch` is the session epoch of the request that it
+    /// answers.
     fn on_partition_fetched(
         &mut self,
         cx: &mut Ctx,
@@ -285,6 +331,8 @@ impl ReplicaManager {
         let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         let Some(position) = fetcher.sent.get(&id).copied() else { return };
         let Some(replica) = self.partitions.get_mut(&id) else { return };
+
+        // The role, the leader or the log may have changed while the request was in flight.
         let matches_request = matches!(replica.role, ReplicaRoleState::Follower)
             && replica.leader == Some(leader)
             && position.since <= request_epoch
@@ -293,11 +341,14 @@ impl ReplicaManager {
         if !matches_request {
             return;
         }
+
+        // After these results the leader returns nothing more until it gets the position again.
         let needs_position =
             !response.error.is_none() || response.diverging_epoch.is_some() || !response.batches.is_empty();
         if needs_position {
             fetcher.sent.remove(&id);
         }
+
         match response.error {
             ErrorCode::None => match response.diverging_epoch {
                 Some(diverging) => self.truncate_to_divergence(cx, env, leader, id, diverging),
@@ -307,6 +358,7 @@ impl ReplicaManager {
             // Fenced: this broker will get newer metadata. Unknown epoch or not the leader: the other one will.
             _ => self.back_off_partition(cx, env, leader, id),
         }
+
         if needs_position {
             self.queue_fetch_position(leader, id);
         }
@@ -319,6 +371,7 @@ impl ReplicaManager {
         if fetcher.paused.contains(&id) {
             return;
         }
+
         if replica.log.persisted_end() < replica.log.end_offset() {
             fetcher.unpersisted.insert(id);
         } else {
@@ -335,10 +388,12 @@ impl ReplicaManager {
         }
     }
 
+    /// Whether a partition is fetched from this leader.
     fn is_fetching(&self, leader: BrokerId, id: PartitionId) -> bool {
         self.fetchers.get(&leader).is_some_and(|fetcher| fetcher.partitions.contains(&id))
     }
 
+    /// Appends the records of a response without an error, and adopts the leader's offsets.
     fn append_fetched(
         &mut self,
         cx: &mut Ctx,
@@ -347,15 +402,17 @@ impl ReplicaManager {
         response: ReplicaFetchResult,
     ) {
         let id = response.partition;
-        let replica = self.partitions.get_mut(&id).expect("checked");
+        let replica = self.partitions.get_mut(&id).expect("the replica exists");
         let end = replica.log.end_offset();
+
         let is_within_first = response.batches.first().is_some_and(|first| first.header.base_offset < end);
         if is_within_first && end <= response.log_start_offset && replica.log.start_offset() < end {
             // The leader has deleted all that this log has, and starts within a batch. Only a log that starts there too can append that.
             replica.log.reset_to_offset(cx, end, TruncationReason::OutOfRange);
             self.on_log_truncated(cx, id);
         }
-        let replica = self.partitions.get_mut(&id).expect("checked");
+
+        let replica = self.partitions.get_mut(&id).expect("the replica exists");
         if !response.batches.is_empty() {
             let appended = replica.log.append_as_follower(cx, &response.batches);
             self.track_unpersisted_write(cx, id);
@@ -364,6 +421,7 @@ impl ReplicaManager {
                 return;
             }
         }
+
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
             fetcher.errors.remove(&id);
         }
@@ -372,7 +430,7 @@ impl ReplicaManager {
 
     /// The high watermark and the log start follow the leader's.
     fn apply_leader_offsets(&mut self, cx: &mut Ctx, id: PartitionId, leader_high_watermark: i64, leader_start: i64) {
-        let replica = self.partitions.get_mut(&id).expect("checked");
+        let replica = self.partitions.get_mut(&id).expect("the replica exists");
         let high_watermark = match cx.has_mutant(Mutant::FollowerHighWatermarkBeyondEnd) {
             true => leader_high_watermark,
             false => leader_high_watermark.min(replica.log.end_offset()),
@@ -383,7 +441,9 @@ impl ReplicaManager {
             is_changed = true;
             self.on_high_watermark_moved(cx.now, id);
         }
-        let replica = self.partitions.get_mut(&id).expect("checked");
+
+        let replica = self.partitions.get_mut(&id).expect("the replica exists");
+        // Only committed records are deleted.
         let start = leader_start.min(replica.high_watermark);
         if start > replica.log.start_offset() {
             replica.log.advance_start_offset(cx, start);
@@ -391,6 +451,7 @@ impl ReplicaManager {
             self.track_unpersisted_write(cx, id);
             self.queue_log_start_report(id);
         }
+
         if is_changed {
             self.notify_watchers(id);
         }
@@ -407,16 +468,18 @@ impl ReplicaManager {
         id: PartitionId,
         leader_end: EpochEnd,
     ) {
-        let replica = self.partitions.get(&id).expect("checked");
+        let replica = self.partitions.get(&id).expect("the replica exists");
         let own_end = match cx.mutant {
             Some(Mutant::NoEpochComparison) => leader_end.end_offset,
             Some(Mutant::TruncateToStart) => replica.log.start_offset(),
             _ => replica.log.end_offset_for_epoch(leader_end.epoch).end_offset,
         };
+        // A negative end means that the epoch is unknown here.
         let target = if own_end < 0 { leader_end.end_offset } else { own_end.min(leader_end.end_offset) };
         self.truncate_follower(cx, env, leader, id, target);
     }
 
+    /// Truncates a follower's log to `target`. If the log cannot be read, the partition pauses.
     fn truncate_follower(
         &mut self,
         cx: &mut Ctx,
@@ -425,7 +488,7 @@ impl ReplicaManager {
         id: PartitionId,
         target: i64,
     ) {
-        let replica = self.partitions.get_mut(&id).expect("checked");
+        let replica = self.partitions.get_mut(&id).expect("the replica exists");
         if let Err(error) = replica.log.truncate(cx, target, TruncationReason::DivergingEpoch) {
             Self::on_read_error(cx, &error);
             self.back_off_partition(cx, env, leader, id);
@@ -443,9 +506,11 @@ impl ReplicaManager {
         response: &ReplicaFetchResult,
     ) {
         let id = response.partition;
-        let replica = self.partitions.get_mut(&id).expect("checked");
+        let replica = self.partitions.get_mut(&id).expect("the replica exists");
         let end = replica.log.end_offset();
+
         match response.diverging_epoch {
+            // With this error, `diverging_epoch` has the end of the leader's log.
             Some(leader_end) if leader_end.end_offset < end => {
                 self.truncate_follower(cx, env, leader, id, leader_end.end_offset);
             }
@@ -470,7 +535,8 @@ impl ReplicaManager {
     /// A log was truncated: lowers the high watermark to its end, and writes that at once.
     pub(super) fn on_log_truncated(&mut self, cx: &Ctx, id: PartitionId) {
         self.track_unpersisted_write(cx, id);
-        let replica = self.partitions.get_mut(&id).expect("checked");
+        let replica = self.partitions.get_mut(&id).expect("the replica exists");
+
         let end = replica.log.end_offset();
         if replica.high_watermark > end {
             replica.high_watermark = end;
@@ -482,6 +548,7 @@ impl ReplicaManager {
         self.notify_watchers(id);
     }
 
+    /// Pauses the fetches of a partition after an error, for longer after each consecutive one.
     fn back_off_partition(&mut self, cx: &Ctx, env: &ReplicaManagerContext, leader: BrokerId, id: PartitionId) {
         let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         if fetcher.paused.insert(id) {
@@ -506,11 +573,12 @@ fn probe_interval_ms(env: &ReplicaManagerContext) -> u64 {
     within_lag_time.max(env.config.replica_fetch_wait_max_ms * 2).max(1)
 }
 
+/// Sends an empty fetch that the leader refuses at once. If that response arrives first, the overdue one is lost.
 fn send_probe(cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext, leader: BrokerId) {
     let probe = ReplicaFetchRequest {
         replica: env.broker,
         broker_epoch: env.broker_epoch.unwrap_or(-1),
-        session_id: 0,
+        session_id: NO_SESSION_ID,
         session_epoch: PROBE_SESSION_EPOCH,
         max_wait_ms: 0,
         min_bytes: 0,

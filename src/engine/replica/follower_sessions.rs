@@ -6,9 +6,11 @@
 //! changed partitions, so an idle fetch costs the same with any number of them. Records are returned by reference, also
 //! before they are persisted here.
 
+use super::leader::FollowerProgress;
+use super::session::{INITIAL_SESSION_EPOCH, NO_SESSION_ID, next_session_epoch, random_session_id};
 use super::timers::ReplicaManagerTimer;
-use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint};
-use crate::io::{Ctx, LogReader};
+use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, leader_hint};
+use crate::io::Ctx;
 use crate::rpc::RpcTracker;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
@@ -25,6 +27,7 @@ const READERS_TIMEOUT_MS: u64 = 600_000;
 /// A partition that is active in a session: the follower receives its records and high watermark.
 #[derive(Debug, Clone)]
 struct FollowerSessionPartition {
+    /// The follower's position.
     offset: i64,
     max_bytes: u32,
     sent_high_watermark: i64,
@@ -69,7 +72,7 @@ impl FollowerFetchSession {
     fn new(id: i32, broker_epoch: i64, now: Instant) -> FollowerFetchSession {
         FollowerFetchSession {
             id,
-            next_epoch: 0,
+            next_epoch: INITIAL_SESSION_EPOCH,
             broker_epoch,
             active: BTreeMap::new(),
             ready: BTreeSet::new(),
@@ -91,7 +94,7 @@ impl FollowerFetchSession {
         is_unthrottled && self.ready.insert(id) && self.parked.is_some()
     }
 
-    /// The same, but forgotten if no request waits, for a mutant.
+    /// For a mutant: as [`FollowerFetchSession::mark_records_ready`], but the records are forgotten if no request waits.
     pub(crate) fn mark_ready_if_parked(&mut self, id: PartitionId) -> bool {
         self.parked.is_some() && self.mark_records_ready(id)
     }
@@ -110,6 +113,7 @@ impl FollowerFetchSession {
         self.is_urgent
     }
 
+    /// The follower gets nothing more of a partition until it sends its position again.
     fn deactivate_partition(&mut self, id: PartitionId) {
         self.active.remove(&id);
         self.ready.remove(&id);
@@ -117,6 +121,7 @@ impl FollowerFetchSession {
         self.changed.remove(&id);
     }
 
+    /// Whether there is news that completes a waiting request. A changed high watermark alone waits for the next response.
     fn should_respond(&self) -> bool {
         !self.ready.is_empty() || !self.responses.is_empty() || self.is_urgent
     }
@@ -137,13 +142,18 @@ impl ReplicaManager {
         match self.open_follower_session(cx, env, from, &request) {
             Ok(()) => self.handle_fetch_positions(cx, env, from, correlation_id, request),
             Err(error) => {
-                let response = ReplicaFetchResponse { error, session_id: 0, partitions: Vec::new() };
+                let response = ReplicaFetchResponse { error, session_id: NO_SESSION_ID, partitions: Vec::new() };
                 RpcTracker::send_response(cx, from, correlation_id, PeerResponse::ReplicaFetch(response));
             }
         }
         self.finish_step(cx, rpc, env);
     }
 
+    /// Opens a new session for a follower's request, or continues its current one.
+    ///
+    /// # Errors
+    /// `NOT_LEADER_OR_FOLLOWER` before the metadata is current, `STALE_BROKER_EPOCH`, `FETCH_SESSION_ID_NOT_FOUND` or
+    /// `INVALID_FETCH_SESSION_EPOCH`.
     fn open_follower_session(
         &mut self,
         cx: &mut Ctx,
@@ -154,28 +164,35 @@ impl ReplicaManager {
         if !self.is_metadata_current {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
+
+        // The request may be from before the follower's restart, which the metadata or its session already shows (KIP-903).
         let registered = env.image.brokers.get(&from).map_or(-1, |broker| broker.broker_epoch);
-        let known = self.follower_sessions.get(&from).map_or(-1, |peer| peer.broker_epoch);
+        let known = self.follower_sessions.get(&from).map_or(-1, |session| session.broker_epoch);
         if request.broker_epoch < registered.max(known) {
             return Err(ErrorCode::StaleBrokerEpoch);
         }
-        if request.session_epoch == 0 {
+
+        let is_new = request.session_epoch == INITIAL_SESSION_EPOCH;
+        if is_new {
             self.close_follower_session(from);
-            let id = i32::try_from(cx.rng.next_between(1, 0x7FFF_FFFF)).expect("31 bits");
+            let id = random_session_id(cx.rng);
             self.follower_sessions.insert(from, FollowerFetchSession::new(id, request.broker_epoch, cx.now));
         }
-        let peer = self.follower_sessions.get_mut(&from).ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        if request.session_epoch != 0 && (peer.id != request.session_id || peer.broker_epoch != request.broker_epoch) {
+
+        let session = self.follower_sessions.get_mut(&from).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        if !is_new && (session.id != request.session_id || session.broker_epoch != request.broker_epoch) {
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
-        if request.session_epoch != peer.next_epoch {
+        if request.session_epoch != session.next_epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
-        peer.next_epoch = peer.next_epoch.checked_add(1).unwrap_or(1);
-        peer.last_fetch_at = cx.now;
+
+        session.next_epoch = next_session_epoch(session.next_epoch);
+        session.last_fetch_at = cx.now;
         Ok(())
     }
 
+    /// Applies the positions of a request in an open session, and parks the request.
     fn handle_fetch_positions(
         &mut self,
         cx: &mut Ctx,
@@ -186,22 +203,26 @@ impl ReplicaManager {
     ) {
         // A request that was waiting is answered first: it does not know of the positions in this one.
         self.respond_to_follower(cx, from);
+
         let requested = request.partitions.iter().map(|partition| &partition.partition);
         for id in request.forgotten.iter().chain(requested) {
             self.deactivate_for_follower(*id, from);
-            self.follower_sessions.get_mut(&from).expect("just opened").early_positions.remove(id);
+            self.follower_sessions.get_mut(&from).expect("the follower has a session").early_positions.remove(id);
         }
         for partition in request.partitions {
             self.handle_fetch_position(cx, env, from, request.broker_epoch, partition);
         }
+
+        // The end of this step answers it if there is news already.
         let deadline = cx.now.plus_millis(u64::from(request.max_wait_ms));
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(usize::MAX);
-        let peer = self.follower_sessions.get_mut(&from).expect("just opened");
-        peer.parked = Some(ParkedFollowerFetch { correlation_id, deadline, max_bytes });
+        let session = self.follower_sessions.get_mut(&from).expect("the follower has a session");
+        session.parked = Some(ParkedFollowerFetch { correlation_id, deadline, max_bytes });
         self.timers.set(deadline, ReplicaManagerTimer::PeerFetch(from));
         self.touched_followers.insert(from);
     }
 
+    /// Applies a follower's position in one partition, or queues the error for it.
     fn handle_fetch_position(
         &mut self,
         cx: &mut Ctx,
@@ -211,16 +232,17 @@ impl ReplicaManager {
         position: ReplicaFetchPartition,
     ) {
         let known_epoch = self.applied_leader_epoch(env, position.partition);
-        if known_epoch.is_none_or(|epoch| epoch < position.current_leader_epoch)
-            && !cx.has_mutant(Mutant::NoLeaderEpochFencing)
-        {
-            let peer = self.follower_sessions.get_mut(&from).expect("just opened");
-            peer.early_positions.insert(position.partition, position);
+        let is_ahead = known_epoch.is_none_or(|epoch| epoch < position.current_leader_epoch);
+        if is_ahead && !cx.has_mutant(Mutant::NoLeaderEpochFencing) {
+            // The follower has newer metadata. Keeping its position saves it an error and a pause.
+            let session = self.follower_sessions.get_mut(&from).expect("the follower has a session");
+            session.early_positions.insert(position.partition, position);
             return;
         }
-        if let Err(response) = self.validate_follower_position(cx, env, from, broker_epoch, &position) {
-            let peer = self.follower_sessions.get_mut(&from).expect("just opened");
-            peer.responses.push(*response);
+
+        if let Err(response) = self.try_record_follower_position(cx, env, from, broker_epoch, &position) {
+            let session = self.follower_sessions.get_mut(&from).expect("the follower has a session");
+            session.responses.push(*response);
         }
     }
 
@@ -228,6 +250,7 @@ impl ReplicaManager {
     fn applied_leader_epoch(&self, env: &ReplicaManagerContext, id: PartitionId) -> Option<i32> {
         let known = env.image.partition(id)?.leader_epoch;
         if self.backlog.contains(id) {
+            // The image is ahead of the replica.
             self.partitions.get(&id).map(|replica| replica.leader_epoch)
         } else {
             Some(known)
@@ -236,19 +259,24 @@ impl ReplicaManager {
 
     /// Metadata of a partition was applied: uses the positions that faster followers have already sent.
     pub(super) fn apply_early_positions(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
-        let position: Vec<(BrokerId, i64, ReplicaFetchPartition)> = self
-            .follower_sessions
-            .iter_mut()
-            .filter_map(|(follower, peer)| Some((*follower, peer.broker_epoch, peer.early_positions.remove(&id)?)))
-            .collect();
-        for (follower, broker_epoch, position) in position {
+        let mut early = Vec::new();
+        for (follower, session) in &mut self.follower_sessions {
+            if let Some(position) = session.early_positions.remove(&id) {
+                early.push((*follower, session.broker_epoch, position));
+            }
+        }
+
+        for (follower, broker_epoch, position) in early {
             self.handle_fetch_position(cx, env, follower, broker_epoch, position);
             self.touched_followers.insert(follower);
         }
     }
 
-    /// A follower sends its position in a partition (`Partition.fetchRecords` with `updateFetchState`).
-    fn validate_follower_position(
+    /// Records a follower's position in a partition if it is valid (`Partition.fetchRecords` with `updateFetchState`).
+    ///
+    /// # Errors
+    /// The response for an invalid one: an error, or the epoch at which the logs diverge.
+    fn try_record_follower_position(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaManagerContext,
@@ -257,14 +285,17 @@ impl ReplicaManager {
         position: &ReplicaFetchPartition,
     ) -> Result<(), Box<ReplicaFetchResult>> {
         let id = position.partition;
-        let error_response = |error| Box::new(error_response(env, id, error));
-        let fence = if cx.has_mutant(Mutant::NoLeaderEpochFencing) { -1 } else { position.current_leader_epoch };
-        let replica = self.find_serving_replica(env, id, fence, RequiredReplicaRole::Leader).map_err(error_response)?;
+        let refusal = |error| Box::new(error_response(env, id, error));
+
+        let leader_epoch =
+            if cx.has_mutant(Mutant::NoLeaderEpochFencing) { NO_LEADER_EPOCH } else { position.current_leader_epoch };
+        let replica = self.find_serving_replica(env, id, leader_epoch, RequiredReplicaRole::Leader).map_err(refusal)?;
         let leader = replica.as_leader().expect("a leader was asked for");
         if !leader.followers.contains_key(&from) {
             // The follower knows of a reassignment that this broker has not applied yet.
-            return Err(error_response(ErrorCode::UnknownLeaderEpoch));
+            return Err(refusal(ErrorCode::UnknownLeaderEpoch));
         }
+
         let start = replica.log.start_offset();
         let end = replica.log.end_offset();
         let high_watermark = replica.high_watermark;
@@ -280,17 +311,21 @@ impl ReplicaManager {
                 self.accept_invalid_position(cx, env, from, broker_epoch, position);
             }
             if diverging.end_offset < 0 {
-                return Err(error_response(ErrorCode::OffsetOutOfRange));
+                // This log does not know the follower's epoch.
+                return Err(refusal(ErrorCode::OffsetOutOfRange));
             }
-            let response = error_response(ErrorCode::None);
+            let response = refusal(ErrorCode::None);
             return Err(Box::new(ReplicaFetchResult { high_watermark, diverging_epoch: Some(diverging), ..*response }));
         }
+
         if position.fetch_offset < start || position.fetch_offset > end {
-            let leader_end = EpochEnd { epoch: replica.log.last_epoch().unwrap_or(-1), end_offset: end };
-            let response = error_response(ErrorCode::OffsetOutOfRange);
+            // A follower beyond the end truncates to it, and one before the start restarts there.
+            let leader_end = EpochEnd { epoch: replica.log.last_epoch().unwrap_or(NO_LEADER_EPOCH), end_offset: end };
+            let response = refusal(ErrorCode::OffsetOutOfRange);
             let diverging_epoch = (position.fetch_offset > end).then_some(leader_end);
             return Err(Box::new(ReplicaFetchResult { log_start_offset: start, diverging_epoch, ..*response }));
         }
+
         self.record_follower_position(cx, env, from, broker_epoch, position);
         Ok(())
     }
@@ -304,10 +339,10 @@ impl ReplicaManager {
         broker_epoch: i64,
         position: &ReplicaFetchPartition,
     ) {
-        let replica = self.partitions.get_mut(&position.partition).expect("found");
+        let replica = self.partitions.get_mut(&position.partition).expect("the replica exists");
         let end = replica.log.end_offset();
-        let leader = replica.as_leader_mut().expect("found");
-        let progress = leader.followers.get_mut(&from).expect("found");
+        let leader = replica.as_leader_mut().expect("the replica leads");
+        let progress = leader.followers.get_mut(&from).expect("the broker is a follower");
         progress.update_fetch_state(
             cx.now,
             position.fetch_offset.min(end),
@@ -318,7 +353,7 @@ impl ReplicaManager {
         self.raise_high_watermark(cx, env, position.partition);
     }
 
-    /// A valid position: it counts for the high watermark and the ISR, and the partition is awake in the session.
+    /// Records a valid position: it counts for the high watermark and the ISR, and the partition is active in the session.
     fn record_follower_position(
         &mut self,
         cx: &mut Ctx,
@@ -328,17 +363,20 @@ impl ReplicaManager {
         position: &ReplicaFetchPartition,
     ) {
         let id = position.partition;
-        let replica = self.partitions.get_mut(&id).expect("found");
+
+        let replica = self.partitions.get_mut(&id).expect("the replica exists");
         let start = replica.log.start_offset();
         let end = replica.log.end_offset();
         let high_watermark = replica.high_watermark;
-        let leader = replica.as_leader_mut().expect("found");
-        let progress = leader.followers.get_mut(&from).expect("found");
+
+        let leader = replica.as_leader_mut().expect("the replica leads");
+        let progress = leader.followers.get_mut(&from).expect("the broker is a follower");
         progress.update_fetch_state(cx.now, position.fetch_offset, position.log_start_offset, broker_epoch, end);
         progress.is_active_in_session = true;
         let needs_high_watermark = progress.needs_high_watermark(cx.now, high_watermark);
-        let peer = self.follower_sessions.get_mut(&from).expect("just opened");
-        peer.is_urgent |= needs_high_watermark;
+
+        let session = self.follower_sessions.get_mut(&from).expect("the follower has a session");
+        session.is_urgent |= needs_high_watermark;
         let slot = FollowerSessionPartition {
             offset: position.fetch_offset,
             max_bytes: position.max_bytes,
@@ -346,13 +384,14 @@ impl ReplicaManager {
             sent_high_watermark: -1,
             sent_log_start: position.log_start_offset,
         };
-        peer.active.insert(id, slot);
+        session.active.insert(id, slot);
         if position.fetch_offset < end {
-            peer.ready.insert(id);
+            session.ready.insert(id);
         }
         if high_watermark > 0 || start > position.log_start_offset {
-            peer.changed.insert(id);
+            session.changed.insert(id);
         }
+
         self.raise_high_watermark(cx, env, id);
         self.complete_deletion_waits(cx, env, id);
         self.maybe_expand_isr(cx, env, id);
@@ -369,22 +408,28 @@ impl ReplicaManager {
         }
     }
 
+    /// A follower gets nothing more of a partition, and its fetches no longer count as being caught up there.
     fn deactivate_for_follower(&mut self, id: PartitionId, follower: BrokerId) {
-        if let Some(peer) = self.follower_sessions.get_mut(&follower) {
-            peer.deactivate_partition(id);
+        if let Some(session) = self.follower_sessions.get_mut(&follower) {
+            session.deactivate_partition(id);
         }
-        let leader = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut());
-        if let Some(progress) = leader.and_then(|leader| leader.followers.get_mut(&follower)) {
+        if let Some(progress) = self.follower_progress_mut(id, follower) {
             progress.is_active_in_session = false;
         }
     }
 
+    /// What this broker knows of a follower, if it leads the partition.
+    fn follower_progress_mut(&mut self, id: PartitionId, follower: BrokerId) -> Option<&mut FollowerProgress> {
+        self.partitions.get_mut(&id)?.as_leader_mut()?.followers.get_mut(&follower)
+    }
+
+    /// Removes a follower's session. Its waiting request gets no response, because the follower has given it up.
     fn close_follower_session(&mut self, follower: BrokerId) {
-        let Some(peer) = self.follower_sessions.remove(&follower) else { return };
-        for id in peer.active.into_keys() {
+        let Some(session) = self.follower_sessions.remove(&follower) else { return };
+        for id in session.active.into_keys() {
             self.deactivate_for_follower(id, follower);
         }
-        if let Some(parked) = peer.parked {
+        if let Some(parked) = session.parked {
             self.timers.cancel(parked.deadline, ReplicaManagerTimer::PeerFetch(follower));
         }
     }
@@ -397,9 +442,10 @@ impl ReplicaManager {
             }
             return;
         };
+
         for follower in leader.followers.keys() {
-            if let Some(peer) = self.follower_sessions.get_mut(follower)
-                && peer.mark_urgent(id)
+            if let Some(session) = self.follower_sessions.get_mut(follower)
+                && session.mark_urgent(id)
             {
                 self.touched_followers.insert(*follower);
             }
@@ -408,17 +454,16 @@ impl ReplicaManager {
 
     /// The throttle lets a follower continue.
     pub(super) fn unthrottle_follower(&mut self, follower: BrokerId) {
-        let Some(peer) = self.follower_sessions.get_mut(&follower) else { return };
-        let mut throttled = std::mem::take(&mut peer.throttled);
-        peer.ready.append(&mut throttled);
+        let Some(session) = self.follower_sessions.get_mut(&follower) else { return };
+        let mut throttled = std::mem::take(&mut session.throttled);
+        session.ready.append(&mut throttled);
         self.touched_followers.insert(follower);
     }
 
     /// A follower's parked fetch has waited long enough: responds with what there is.
     pub(super) fn expire_follower_fetch(&mut self, cx: &mut Ctx, follower: BrokerId) {
-        let is_due =
-            |peer: &&mut FollowerFetchSession| peer.parked.as_ref().is_some_and(|parked| parked.deadline <= cx.now);
-        if self.follower_sessions.get_mut(&follower).filter(is_due).is_some() {
+        let parked = self.follower_sessions.get(&follower).and_then(|session| session.parked.as_ref());
+        if parked.is_some_and(|parked| parked.deadline <= cx.now) {
             self.respond_to_follower(cx, follower);
         }
     }
@@ -426,45 +471,65 @@ impl ReplicaManager {
     /// Answers the followers for which there is news.
     pub(super) fn respond_to_ready_followers(&mut self, cx: &mut Ctx) {
         for follower in std::mem::take(&mut self.touched_followers) {
-            if self.follower_sessions.get(&follower).is_some_and(|peer| peer.parked.is_some() && peer.should_respond())
-            {
+            let session = self.follower_sessions.get(&follower);
+            if session.is_some_and(|session| session.parked.is_some() && session.should_respond()) {
                 self.respond_to_follower(cx, follower);
             }
         }
     }
 
+    /// Answers a follower's waiting request, if it has one: with errors, records and changed offsets.
     fn respond_to_follower(&mut self, cx: &mut Ctx, follower: BrokerId) {
-        let Some(mut peer) = self.follower_sessions.remove(&follower) else { return };
-        let Some(parked) = peer.parked.take() else {
-            self.follower_sessions.insert(follower, peer);
+        // The session is taken out while the manager is borrowed for the reads.
+        let Some(mut session) = self.follower_sessions.remove(&follower) else { return };
+        let Some(parked) = session.parked.take() else {
+            self.follower_sessions.insert(follower, session);
             return;
         };
+
         self.timers.cancel(parked.deadline, ReplicaManagerTimer::PeerFetch(follower));
-        peer.is_urgent = false;
-        let mut responses = std::mem::take(&mut peer.responses);
-        self.read_ready_partitions(cx, follower, &mut peer, parked.max_bytes, &mut responses);
-        for id in std::mem::take(&mut peer.changed) {
-            let (Some(replica), Some(slot)) = (self.partitions.get(&id), peer.active.get_mut(&id)) else { continue };
+        session.is_urgent = false;
+
+        let mut responses = std::mem::take(&mut session.responses);
+        self.read_ready_partitions(cx, follower, &mut session, parked.max_bytes, &mut responses);
+        self.add_changed_offsets(follower, &mut session, &mut responses);
+
+        let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: session.id, partitions: responses };
+        self.follower_sessions.insert(follower, session);
+        RpcTracker::send_response(cx, follower, parked.correlation_id, PeerResponse::ReplicaFetch(response));
+    }
+
+    /// Adds the partitions without records whose high watermark or log start the follower does not know yet.
+    fn add_changed_offsets(
+        &mut self,
+        follower: BrokerId,
+        session: &mut FollowerFetchSession,
+        responses: &mut Vec<ReplicaFetchResult>,
+    ) {
+        for id in std::mem::take(&mut session.changed) {
+            let (Some(replica), Some(slot)) = (self.partitions.get(&id), session.active.get_mut(&id)) else { continue };
             let high_watermark = replica.high_watermark;
             let log_start_offset = replica.log.start_offset();
-            if slot.sent_high_watermark != high_watermark || slot.sent_log_start != log_start_offset {
-                slot.sent_high_watermark = high_watermark;
-                slot.sent_log_start = log_start_offset;
-                self.record_sent_high_watermark(id, follower, high_watermark);
-                responses.push(ReplicaFetchResult {
-                    partition: id,
-                    error: ErrorCode::None,
-                    high_watermark,
-                    log_start_offset,
-                    batches: Vec::new(),
-                    diverging_epoch: None,
-                    current_leader: None,
-                });
+            if slot.sent_high_watermark == high_watermark && slot.sent_log_start == log_start_offset {
+                continue;
             }
+
+            slot.sent_high_watermark = high_watermark;
+            slot.sent_log_start = log_start_offset;
+            if let Some(progress) = self.follower_progress_mut(id, follower) {
+                progress.sent_high_watermark = high_watermark;
+            }
+
+            responses.push(ReplicaFetchResult {
+                partition: id,
+                error: ErrorCode::None,
+                high_watermark,
+                log_start_offset,
+                batches: Vec::new(),
+                diverging_epoch: None,
+                current_leader: None,
+            });
         }
-        let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: peer.id, partitions: responses };
-        self.follower_sessions.insert(follower, peer);
-        RpcTracker::send_response(cx, follower, parked.correlation_id, PeerResponse::ReplicaFetch(response));
     }
 
     /// Records for the partitions that have some, in turns, up to the limit; the first always gets a complete batch.
@@ -472,49 +537,52 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         follower: BrokerId,
-        peer: &mut FollowerFetchSession,
+        session: &mut FollowerFetchSession,
         max_bytes: usize,
         responses: &mut Vec<ReplicaFetchResult>,
     ) {
-        let mut left = max_bytes;
+        let mut bytes_left = max_bytes;
         let mut has_records = false;
-        for id in round_robin_order(&peer.ready, peer.next_partition) {
-            if has_records && left == 0 {
-                peer.next_partition = Some(id);
+        for id in round_robin_order(&session.ready, session.next_partition) {
+            if has_records && bytes_left == 0 {
+                session.next_partition = Some(id);
                 return;
             }
-            let Some(slot) = peer.active.get(&id) else { continue };
+            let Some(slot) = session.active.get(&id) else { continue };
+
             let rate = self.throttle_rate_limit(id, follower);
             if rate.is_some() && self.defer_if_throttled(cx, follower) {
-                peer.ready.remove(&id);
-                peer.throttled.insert(id);
+                session.ready.remove(&id);
+                session.throttled.insert(id);
                 continue;
             }
+
             let Some(replica) = self.partitions.get(&id) else { continue };
             let partition_max = u64::from(slot.max_bytes).min(rate.unwrap_or(u64::MAX));
-            let limit = left.min(usize::try_from(partition_max).unwrap_or(usize::MAX));
-            let log: &dyn LogReader = cx.log_reader();
+            let limit = bytes_left.min(usize::try_from(partition_max).unwrap_or(usize::MAX));
             let (error, batches) = if slot.offset < replica.log.start_offset() {
                 // Deleted since the follower sent its position. After a response without records it would wait, and never send it again.
                 (ErrorCode::OffsetOutOfRange, Vec::new())
             } else {
-                match replica.log.read(log, slot.offset, limit, replica.log.end_offset()) {
+                match replica.log.read(cx.log_reader(), slot.offset, limit, replica.log.end_offset()) {
                     Ok(batches) => (ErrorCode::None, batches),
                     Err(error) => (Self::on_read_error(cx, &error), Vec::new()),
                 }
             };
             if error == ErrorCode::None && batches.is_empty() {
-                // The log ends in a gap that compaction left. The follower stays awake, and receives what is written after it.
-                peer.ready.remove(&id);
+                // The log ends in a gap that compaction left. The follower stays active, and receives what is written after it.
+                session.ready.remove(&id);
                 continue;
             }
+
             let size: usize = batches.iter().map(|batch| batch.size()).sum();
-            if has_records && size > left {
-                peer.next_partition = Some(id);
+            if has_records && size > bytes_left {
+                session.next_partition = Some(id);
                 return;
             }
             has_records |= size > 0;
-            left = left.saturating_sub(size);
+            bytes_left = bytes_left.saturating_sub(size);
+
             responses.push(ReplicaFetchResult {
                 partition: id,
                 error,
@@ -525,25 +593,18 @@ impl ReplicaManager {
                 current_leader: None,
             });
             let high_watermark = replica.high_watermark;
-            rate.into_iter().for_each(|rate| self.charge_throttle(cx, size, rate));
-            peer.deactivate_partition(id);
-            let leader = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut());
-            if let Some(progress) = leader.and_then(|leader| leader.followers.get_mut(&follower)) {
+            if let Some(rate) = rate {
+                self.charge_throttle(cx, size, rate);
+            }
+
+            // The follower sends its next position when it has persisted the records.
+            session.deactivate_partition(id);
+            if let Some(progress) = self.follower_progress_mut(id, follower) {
                 progress.is_active_in_session = false;
                 progress.sent_high_watermark = high_watermark;
             }
         }
-        peer.next_partition = None;
-    }
-}
-
-impl ReplicaManager {
-    /// A follower receives a high watermark.
-    fn record_sent_high_watermark(&mut self, id: PartitionId, follower: BrokerId, high_watermark: i64) {
-        let leader = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut());
-        if let Some(progress) = leader.and_then(|leader| leader.followers.get_mut(&follower)) {
-            progress.sent_high_watermark = high_watermark;
-        }
+        session.next_partition = None;
     }
 
     /// A consumer is sent to a follower, which needs the high watermark soon.
@@ -552,9 +613,10 @@ impl ReplicaManager {
         let high_watermark = replica.high_watermark;
         let progress = replica.as_leader_mut().and_then(|leader| leader.followers.get_mut(&follower));
         let Some(progress) = progress else { return };
+
         progress.has_readers_until = Some(now.plus_millis(READERS_TIMEOUT_MS));
         let needs_update = progress.needs_high_watermark(now, high_watermark);
-        if needs_update && self.follower_sessions.get_mut(&follower).is_some_and(|peer| peer.mark_urgent(id)) {
+        if needs_update && self.follower_sessions.get_mut(&follower).is_some_and(|session| session.mark_urgent(id)) {
             self.touched_followers.insert(follower);
         }
     }
@@ -568,6 +630,7 @@ fn round_robin_order(set: &BTreeSet<PartitionId>, next: Option<PartitionId>) -> 
     }
 }
 
+/// A partition's result without records or offsets. It names the leader if the follower has asked the wrong one.
 fn error_response(env: &ReplicaManagerContext, id: PartitionId, error: ErrorCode) -> ReplicaFetchResult {
     let is_moved = matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch);
     ReplicaFetchResult {

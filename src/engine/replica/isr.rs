@@ -5,6 +5,7 @@
 //! proposal stays until the controller's response or newer metadata replaces it, because a lost response may have been
 //! a success.
 
+use super::leader::ProposedIsrMember;
 use super::partition::ReplicaRoleState;
 use super::timers::ReplicaManagerTimer;
 use super::{ReplicaManager, ReplicaManagerContext};
@@ -102,9 +103,11 @@ impl ReplicaManager {
         self.finish_step(cx, rpc, env);
     }
 
+    /// Ends the request in flight with the controller's response, or `None` if it failed.
     fn handle_isr_response(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, response: Option<PeerResponse>) {
         self.isr_changes.in_flight = InFlightAlterPartition::None;
         let mut unhandled = std::mem::take(&mut self.isr_changes.sent);
+
         if let Some(PeerResponse::AlterPartition(AlterPartitionResponse { error: ErrorCode::None, partitions })) =
             response
         {
@@ -114,6 +117,8 @@ impl ReplicaManager {
                 }
             }
         }
+
+        // Without a result the controller may have decided or not, so the proposal stays and is sent again.
         if !unhandled.is_empty() {
             self.isr_changes.queue.extend(unhandled.into_keys());
             self.back_off_isr_changes(cx, env);
@@ -131,8 +136,10 @@ impl ReplicaManager {
         let id = response.partition;
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if replica.partition_epoch != sent_epoch {
+            // Newer metadata has replaced the proposal.
             return;
         }
+
         let is_current_epoch = replica.leader_epoch == response.leader_epoch && response.partition_epoch >= sent_epoch;
         let Some(leader) = replica.as_leader_mut() else { return };
         match response.error {
@@ -140,6 +147,8 @@ impl ReplicaManager {
                 self.apply_isr(cx, env, id, response.partition_epoch, &response.isr);
             }
             ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted => {
+                // The proposal has certainly failed, so the high watermark no longer waits for the replicas that were
+                // to join.
                 leader.pending_isr = None;
                 self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaManagerTimer::Isr(id));
                 self.raise_high_watermark(cx, env, id);
@@ -166,6 +175,7 @@ impl ReplicaManager {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
         assert!(partition_epoch >= replica.partition_epoch, "partition epochs do not go backwards");
+
         replica.partition_epoch = partition_epoch;
         leader.isr = isr.to_vec();
         leader.pending_isr = None;
@@ -173,8 +183,10 @@ impl ReplicaManager {
             let replicas: Vec<BrokerId> = std::mem::take(&mut leader.followers).into_keys().collect();
             leader.set_replicas(env.broker, &replicas, cx.now);
         }
+        // Once enough replicas are in sync, the next shortage is reported again.
         leader.reported_under_min_isr &= leader.is_under_min_isr(&replica.config);
         self.isr_changes.queue.remove(&id);
+
         self.raise_high_watermark(cx, env, id);
         self.complete_deletion_waits(cx, env, id);
         self.maybe_change_isr(cx, env, id);
@@ -193,17 +205,22 @@ impl ReplicaManager {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+
         let may_propose = leader.pending_isr.as_ref().is_none_or(|pending| pending.is_expansion && !pending.is_sent);
-        if !may_propose || leader.isr.len() > leader.followers.len() {
+        let is_isr_complete = leader.isr.len() > leader.followers.len();
+        if !may_propose || is_isr_complete {
             return;
         }
+
         let context = Self::isr_context(env, &replica.config, cx.now);
         let joining = leader.replicas_to_add(replica.high_watermark, end, &context);
         if joining.is_empty() {
             return;
         }
+
         let isr = leader.isr.iter().copied().chain(joining).collect();
-        leader.propose_isr(isr, !cx.has_mutant(Mutant::JoinNotWaitedFor));
+        let is_expansion = !cx.has_mutant(Mutant::JoinNotWaitedFor);
+        leader.propose_isr(isr, is_expansion);
         self.isr_changes.queue.insert(id);
     }
 
@@ -212,6 +229,7 @@ impl ReplicaManager {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+
         if leader.pending_isr.is_some() {
             return;
         }
@@ -220,11 +238,13 @@ impl ReplicaManager {
         if lagging.is_empty() {
             return;
         }
+
         let isr = leader.isr.iter().copied().filter(|broker| !lagging.contains(broker)).collect();
         if cx.has_mutant(Mutant::ShrinkBeforeController) {
             leader.isr.clone_from(&isr);
         }
-        leader.propose_isr(isr, false);
+        let is_expansion = false;
+        leader.propose_isr(isr, is_expansion);
         self.isr_changes.queue.insert(id);
     }
 
@@ -236,12 +256,14 @@ impl ReplicaManager {
             return;
         }
         leader.lag_check_at = None;
+
         self.maybe_shrink_isr(cx, env, id);
         // A replica outside the ISR that was waited for may have fallen behind.
         self.raise_high_watermark(cx, env, id);
         self.schedule_lag_check(cx, env, id);
     }
 
+    /// Sends no proposal for `replica.fetch.backoff.ms`. A pause that has begun is not extended.
     fn back_off_isr_changes(&mut self, cx: &Ctx, env: &ReplicaManagerContext) {
         if !self.isr_changes.is_backing_off {
             self.isr_changes.is_backing_off = true;
@@ -257,6 +279,7 @@ impl ReplicaManager {
             return;
         }
         let (Some(controller), Some(broker_epoch)) = (env.controller, env.broker_epoch) else { return };
+
         let mut items = Vec::with_capacity(changes.queue.len().min(env.config.partitions_per_step));
         while items.len() < env.config.partitions_per_step
             && let Some(id) = self.isr_changes.queue.pop_first()
@@ -269,19 +292,15 @@ impl ReplicaManager {
         if items.is_empty() {
             return;
         }
+
         let request = AlterPartitionRequest { broker: env.broker, broker_epoch, partitions: items };
         self.isr_changes.in_flight = if controller == env.broker {
             InFlightAlterPartition::Local(request)
         } else {
             let purpose = RpcPurpose::AlterPartition;
             let timeout_ms = env.config.peer_request_timeout_ms;
-            InFlightAlterPartition::Remote(rpc.send_request(
-                cx,
-                controller,
-                purpose,
-                PeerRequest::AlterPartition(request),
-                timeout_ms,
-            ))
+            let request = PeerRequest::AlterPartition(request);
+            InFlightAlterPartition::Remote(rpc.send_request(cx, controller, purpose, request, timeout_ms))
         };
     }
 
@@ -298,8 +317,10 @@ impl ReplicaManager {
         let partition_epoch = replica.partition_epoch;
         let pending = replica.as_leader_mut()?.pending_isr.as_mut()?;
         pending.is_sent = true;
-        let with_epoch = |&(member, proposed_under): &(BrokerId, Option<i64>)| {
-            (member, if member == env.broker { broker_epoch } else { proposed_under.unwrap_or(-1) })
+
+        let with_epoch = |member: &ProposedIsrMember| {
+            let epoch = if member.broker == env.broker { broker_epoch } else { member.broker_epoch.unwrap_or(-1) };
+            (member.broker, epoch)
         };
         Some(AlterPartitionItem {
             partition: id,

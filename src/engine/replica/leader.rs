@@ -47,8 +47,11 @@ impl FollowerProgress {
         if offset >= leader_end {
             self.caught_up_at = Some(now);
         } else if self.position_sent_at.is_some() && offset >= self.last_fetch_leader_end {
+            // It has all that the leader had at its previous fetch, so it was caught up then. Otherwise a follower of a
+            // busy leader would never count as caught up.
             self.caught_up_at = self.caught_up_at.max(self.position_sent_at);
         }
+
         self.offset = Some(offset);
         self.log_start = log_start;
         self.broker_epoch = Some(broker_epoch);
@@ -70,17 +73,25 @@ impl FollowerProgress {
 
     /// Whether it has all records, or had them recently (`Replica.isCaughtUp`).
     pub(crate) fn is_caught_up(&self, leader_end: i64, now: Instant, lag_time_max_ms: u64) -> bool {
-        self.offset.is_some_and(|offset| offset >= leader_end)
-            || self.caught_up_at.is_some_and(|at| at.plus_millis(lag_time_max_ms) >= now)
+        let has_all_records = self.offset.is_some_and(|offset| offset >= leader_end);
+        has_all_records || self.caught_up_at.is_some_and(|at| at.plus_millis(lag_time_max_ms) >= now)
     }
+}
+
+/// A member of a proposed ISR.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ProposedIsrMember {
+    pub broker: BrokerId,
+    /// The broker epoch of its fetches when it was proposed (KIP-903, `Partition.prepareIsrExpand`): a position from
+    /// before a restart does not count after it. `None` for the leader, and before a follower's first fetch.
+    pub broker_epoch: Option<i64>,
 }
 
 /// A change of the ISR that the controller has not decided yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PendingIsrChange {
-    /// The requested ISR, each member with the broker epoch of its fetches when it was proposed (KIP-903,
-    /// `Partition.prepareIsrExpand`): a position from before a restart does not count after it.
-    pub isr: Vec<(BrokerId, Option<i64>)>,
+    /// The requested ISR.
+    pub isr: Vec<ProposedIsrMember>,
     /// Whether replicas join; else some leave.
     pub is_expansion: bool,
     /// Whether it was sent: the controller may have decided on it.
@@ -100,6 +111,7 @@ pub(crate) struct PartitionOffsetWaiter {
 /// A leader's state.
 #[derive(Debug, Clone)]
 pub(crate) struct PartitionLeaderState {
+    /// The log end offset when this leader epoch began.
     pub epoch_start: i64,
     /// The ISR as the controller has decided it.
     pub isr: Vec<BrokerId>,
@@ -150,6 +162,7 @@ impl PartitionLeaderState {
     /// Changes the replicas, and keeps what is known of those that stay.
     pub(crate) fn set_replicas(&mut self, me: BrokerId, replicas: &[BrokerId], now: Instant) {
         self.followers.retain(|broker, _| replicas.contains(broker));
+
         for broker in replicas.iter().filter(|broker| **broker != me) {
             let is_in_sync = self.isr.contains(broker);
             self.followers.entry(*broker).or_insert_with(|| FollowerProgress {
@@ -161,24 +174,23 @@ impl PartitionLeaderState {
 
     /// Whether the controller counts a replica as in sync, or may after the pending request.
     pub(crate) fn is_in_maximal_isr(&self, broker: BrokerId) -> bool {
-        self.isr.contains(&broker)
-            || self
-                .pending_isr
-                .as_ref()
-                .is_some_and(|p| p.is_expansion && p.isr.iter().any(|(member, _)| *member == broker))
+        let joins = |pending: &PendingIsrChange| {
+            pending.is_expansion && pending.isr.iter().any(|member| member.broker == broker)
+        };
+        self.isr.contains(&broker) || self.pending_isr.as_ref().is_some_and(joins)
     }
 
     /// Records the ISR to request from the controller.
     pub(crate) fn propose_isr(&mut self, isr: Vec<BrokerId>, is_expansion: bool) {
         let epoch_of = |member| self.followers.get(&member).and_then(|progress| progress.broker_epoch);
-        let isr = isr.into_iter().map(|member| (member, epoch_of(member))).collect();
+        let isr = isr.into_iter().map(|broker| ProposedIsrMember { broker, broker_epoch: epoch_of(broker) }).collect();
         self.pending_isr = Some(PendingIsrChange { isr, is_expansion, is_sent: false });
     }
 
     /// The committed ISR and those that are about to join (`PartitionState.maximalIsr`).
     pub(crate) fn maximal_isr(&self) -> Vec<BrokerId> {
         match &self.pending_isr {
-            Some(pending) if pending.is_expansion => pending.isr.iter().map(|(member, _)| *member).collect(),
+            Some(pending) if pending.is_expansion => pending.isr.iter().map(|member| member.broker).collect(),
             _ => self.isr.clone(),
         }
     }
@@ -197,18 +209,26 @@ impl PartitionLeaderState {
     /// The highest possible high watermark (`Partition.maybeIncrementLeaderHW`); `None` while it is unknown or the ISR
     /// is too small. It also waits for replicas outside the ISR that keep up and may join, or they would never catch up
     /// with a busy leader.
-    pub(crate) fn compute_high_watermark(&self, own_end: i64, log_end: i64, context: &IsrCheckContext) -> Option<i64> {
+    pub(crate) fn compute_high_watermark(
+        &self,
+        persisted_end: i64,
+        log_end: i64,
+        context: &IsrCheckContext,
+    ) -> Option<i64> {
         if self.is_under_min_isr(context.config) && context.mutant != Some(Mutant::HighWatermarkBelowMinIsr) {
             return None;
         }
-        let mut lowest = own_end;
+
+        let mut lowest = persisted_end;
         for (broker, progress) in &self.followers {
-            let is_waited_for = self.is_in_maximal_isr(*broker)
-                || (context.mutant != Some(Mutant::JoinNotWaitedFor)
+            let may_join = || {
+                context.mutant != Some(Mutant::JoinNotWaitedFor)
                     && progress.offset.is_some()
                     && progress.is_caught_up(log_end, context.now, context.lag_time_max_ms)
-                    && context.is_eligible(*broker, progress));
-            if is_waited_for {
+                    && context.is_eligible(*broker, progress)
+            };
+            if self.is_in_maximal_isr(*broker) || may_join() {
+                // Nothing is known of a member that has not fetched in this epoch.
                 lowest = lowest.min(progress.offset?);
             }
         }
@@ -229,6 +249,7 @@ impl PartitionLeaderState {
         // Both bugs come from a rule without the clause on the lag.
         let ignores_lag =
             matches!(context.mutant, Some(Mutant::JoinBelowEpochStart | Mutant::StaleBrokerEpochJoinsIsr));
+
         self.followers
             .iter()
             .filter(|(broker, progress)| {
@@ -255,14 +276,18 @@ impl PartitionLeaderState {
     /// When the next follower's lag time runs out; `None` while every follower has all records or has lagged for longer
     /// already.
     pub(crate) fn next_lag_check(&self, log_end: i64, context: &IsrCheckContext) -> Option<Instant> {
-        let behind = |progress: &&FollowerProgress| progress.offset.is_none_or(|offset| offset < log_end);
-        let expires_at = |at: Instant| at.plus_millis(context.lag_time_max_ms + 1);
-        let deadlines =
-            self.followers.values().filter(behind).filter_map(|progress| progress.caught_up_at.map(expires_at));
-        deadlines.filter(|at| *at > context.now).min()
+        self.followers
+            .values()
+            .filter(|progress| progress.offset.is_none_or(|offset| offset < log_end))
+            .filter_map(|progress| progress.caught_up_at)
+            // At the last millisecond of the lag time, a follower still counts as caught up.
+            .map(|caught_up_at| caught_up_at.plus_millis(context.lag_time_max_ms + 1))
+            .filter(|expires_at| *expires_at > context.now)
+            .min()
     }
 
-    /// The smallest log start among the in-sync replicas, this one included (`Partition.lowWatermarkIfLeader`).
+    /// The smallest log start among the in-sync replicas, this one included (`Partition.lowWatermarkIfLeader`); −1
+    /// while one of them has not fetched.
     pub(crate) fn low_watermark(&self, own_start: i64) -> i64 {
         let in_sync = self.followers.iter().filter(|(broker, _)| self.isr.contains(broker));
         in_sync
@@ -289,8 +314,7 @@ impl IsrCheckContext<'_> {
     fn is_eligible(&self, broker: BrokerId, progress: &FollowerProgress) -> bool {
         let is_active = self.image.is_broker_active(broker) || self.mutant == Some(Mutant::FencedReplicaJoinsIsr);
         let is_stale_allowed = self.mutant == Some(Mutant::StaleBrokerEpochJoinsIsr);
-        is_active
-            && (is_stale_allowed
-                || self.image.brokers.get(&broker).map(|registered| registered.broker_epoch) == progress.broker_epoch)
+        let registered_epoch = || self.image.brokers.get(&broker).map(|registered| registered.broker_epoch);
+        is_active && (is_stale_allowed || registered_epoch() == progress.broker_epoch)
     }
 }

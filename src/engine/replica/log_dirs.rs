@@ -28,7 +28,8 @@ impl LogDirAllocator {
     pub(crate) fn recover(read: &dyn LogReader) -> LogDirAllocator {
         let mut dirs = LogDirAllocator::default();
         for dir in LogDirNumber::first_n(LogDirNumber::MAX) {
-            let stored = read.meta_value(&dir_meta_key(dir, LAST_LOG_KEY)).filter(|value| value.len() == 8);
+            let stored =
+                read.meta_value(&dir_meta_key(dir, LAST_LOG_KEY)).filter(|value| value.len() == size_of::<u64>());
             dirs.stored_last_log[dir.index()] = stored.map_or(0, |mut value| value.get_u64());
         }
         dirs.last_log = dirs.stored_last_log.iter().copied().max().unwrap_or(0);
@@ -70,6 +71,7 @@ impl ReplicaManager {
     pub(super) fn prepare_log_deletion(&mut self, cx: &mut Ctx, log: LogId) {
         let index = log.dir().index();
         self.dirs.log_counts[index] = self.dirs.log_counts[index].saturating_sub(1);
+
         let last = self.dirs.last_log;
         if std::mem::replace(&mut self.dirs.stored_last_log[index], last) != last {
             let value = Bytes::copy_from_slice(&last.to_be_bytes());

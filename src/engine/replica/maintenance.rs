@@ -3,10 +3,10 @@
 //! Invariants: a change of a log, its high watermark or its settings marks it, and a round handles only marked logs and
 //! those whose time has come, so idle partitions cost nothing. A step handles a limited number of them.
 
-use super::partition::{LogCleanupDeadlines, Replica};
+use super::partition::{LogCleanupDeadlines, Replica, RetentionDeadline};
 use super::timers::ReplicaManagerTimer;
 use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaManager, ReplicaManagerContext};
-use crate::io::Ctx;
+use crate::io::{Ctx, LogReadError};
 use crate::log::CleaningPriority;
 use kafkarium_base::time::{Instant, WallTime};
 use kafkarium_protocol::ids::PartitionId;
@@ -15,6 +15,8 @@ use std::ops::ControlFlow;
 
 /// How often changed logs write their checkpoints, in milliseconds: recovery after a crash reads what was written since.
 pub(super) const LOG_CHECKPOINT_INTERVAL_MS: u64 = 30_000;
+/// A store above its limit deletes more than the excess: its deletable bytes, divided by this.
+const EXTRA_DELETION_DIVISOR: u64 = 16;
 
 /// The logs that are due for retention, compaction, a checkpoint or the expiry of producers, now or later.
 #[derive(Debug, Clone, Default)]
@@ -26,6 +28,7 @@ pub(super) struct LogMaintenanceSchedule {
     retention: BTreeSet<(i64, PartitionId)>,
     /// Logs that are worth cleaning, the one that needs it most last.
     cleaning: BTreeSet<(CleaningPriority, PartitionId)>,
+    /// By the wall time at which a log may become worth cleaning without a write.
     cleaning_checks: BTreeSet<(i64, PartitionId)>,
     /// Logs with producers.
     with_producers: BTreeSet<PartitionId>,
@@ -34,6 +37,7 @@ pub(super) struct LogMaintenanceSchedule {
 }
 
 impl LogMaintenanceSchedule {
+    /// The logs by the time at which records expire: of topics with a retention of their own, or of the others.
     fn retention_queue(&mut self, is_own: bool) -> &mut BTreeSet<(i64, PartitionId)> {
         if is_own { &mut self.own_retention } else { &mut self.retention }
     }
@@ -45,9 +49,10 @@ impl LogMaintenanceSchedule {
         }
     }
 
+    /// Removes a log from the queues in which these deadlines have put it.
     fn unschedule(&mut self, id: PartitionId, deadlines: &LogCleanupDeadlines) {
-        if let Some((is_own, at)) = deadlines.retention {
-            self.retention_queue(is_own).remove(&(at, id));
+        if let Some(RetentionDeadline { is_own, due_ms }) = deadlines.retention {
+            self.retention_queue(is_own).remove(&(due_ms, id));
         }
         if let Some(priority) = deadlines.cleaning {
             self.cleaning.remove(&(priority, id));
@@ -57,9 +62,10 @@ impl LogMaintenanceSchedule {
         }
     }
 
+    /// Puts a log into the queue for each of its deadlines.
     fn schedule(&mut self, id: PartitionId, deadlines: &LogCleanupDeadlines) {
-        if let Some((is_own, at)) = deadlines.retention {
-            self.retention_queue(is_own).insert((at, id));
+        if let Some(RetentionDeadline { is_own, due_ms }) = deadlines.retention {
+            self.retention_queue(is_own).insert((due_ms, id));
         }
         self.cleaning.extend(deadlines.cleaning.map(|priority| (priority, id)));
         self.cleaning_checks.extend(deadlines.cleaning_check_ms.map(|at| (at, id)));
@@ -73,6 +79,7 @@ impl LogMaintenanceSchedule {
     }
 }
 
+/// Adds a partition to a set, or removes it.
 fn set_membership(members: &mut BTreeSet<PartitionId>, id: PartitionId, is_member: bool) {
     if is_member {
         members.insert(id);
@@ -82,16 +89,32 @@ fn set_membership(members: &mut BTreeSet<PartitionId>, id: PartitionId, is_membe
 }
 
 impl Replica {
+    /// When the log is next due for retention and for compaction, in its present state.
     fn maintenance_deadlines(&self, wall: WallTime) -> LogCleanupDeadlines {
         let is_own = self.config.has_own_retention;
-        let cleans = self.config.cleanup_compact && self.leader_epoch >= 0;
-        let log = Some(&self.log).filter(|_| cleans);
+        let is_compacted = self.config.cleanup_compact && self.leader_epoch >= 0;
+        let log = is_compacted.then_some(&self.log);
         LogCleanupDeadlines {
             is_touched: false,
-            retention: self.log.retention_due_ms(&self.config).map(|at| (is_own, at)),
+            retention: self.log.retention_due_ms(&self.config).map(|due_ms| RetentionDeadline { is_own, due_ms }),
             cleaning: log.and_then(|log| log.cleaning_priority(wall, self.high_watermark, &self.config)),
             cleaning_check_ms: log.and_then(|log| log.next_cleaning_check_ms(wall, &self.config)),
         }
+    }
+
+    /// The offset after the oldest batches that together have at least `bytes`, but not beyond the high watermark.
+    fn offset_after_oldest_bytes(&self, cx: &Ctx, bytes: u128) -> Result<i64, LogReadError> {
+        let mut skipped = 0_u128;
+        let mut offset = self.log.start_offset();
+        cx.log_reader().scan_headers(self.log.id(), offset, &mut |header| {
+            if skipped >= bytes || header.next_offset() > self.high_watermark {
+                return ControlFlow::Break(());
+            }
+            skipped += header.batch_size() as u128;
+            offset = header.next_offset();
+            ControlFlow::Continue(())
+        })?;
+        Ok(offset)
     }
 }
 
@@ -108,14 +131,13 @@ impl ReplicaManager {
         for id in std::mem::take(&mut self.maintenance.touched) {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
             replica.log.remove_replicated_transactions(replica.high_watermark);
+
             self.maintenance.unschedule(id, &replica.deadlines);
             replica.deadlines = replica.maintenance_deadlines(cx.wall);
             self.maintenance.schedule(id, &replica.deadlines);
-            set_membership(
-                &mut self.maintenance.with_producers,
-                id,
-                replica.log.has_producers() || !replica.guards.is_empty(),
-            );
+
+            let has_producer_state = replica.log.has_producers() || !replica.guards.is_empty();
+            set_membership(&mut self.maintenance.with_producers, id, has_producer_state);
             set_membership(&mut self.maintenance.needs_checkpoint, id, replica.log.needs_checkpoint());
         }
     }
@@ -138,22 +160,27 @@ impl ReplicaManager {
             true => (env.config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
             false => (env.config.retention_check_interval_ms, ReplicaManagerTimer::Retention),
         };
+
         self.reschedule_log_maintenance(cx);
         let wall_ms = cx.wall.0;
         let due = self.maintenance.retention_queue(is_own).iter().take_while(|(at, _)| *at <= wall_ms);
         let mut due: Vec<PartitionId> = due.map(|(_, id)| *id).take(env.config.partitions_per_step).collect();
         due.sort_unstable();
+
         let mut moved = Vec::new();
         for id in &due {
             let Some(replica) = self.partitions.get_mut(id) else { continue };
             if replica.log.apply_retention(cx, replica.high_watermark, &replica.config).is_some() {
                 moved.push(*id);
-            } else if let Some((_, at)) = replica.deadlines.retention.take() {
+            } else if let Some(deadline) = replica.deadlines.retention.take() {
                 // Other replicas lack the old records: the next high watermark marks it again.
-                self.maintenance.retention_queue(is_own).remove(&(at, *id));
+                self.maintenance.retention_queue(is_own).remove(&(deadline.due_ms, *id));
             }
         }
-        self.schedule_maintenance_round(cx.now, interval_ms, timer, due.len() < env.config.partitions_per_step);
+
+        let is_done = due.len() < env.config.partitions_per_step;
+        self.schedule_maintenance_round(cx.now, interval_ms, timer, is_done);
+
         for id in moved {
             self.on_log_start_moved(cx, id);
             self.complete_deletion_waits(cx, env, id);
@@ -170,31 +197,24 @@ impl ReplicaManager {
         }
         // What compaction keeps is state, not history: no limit deletes it.
         let is_deletable = |replica: &Replica| replica.config.cleanup_delete;
+
         let sizes = self.partitions.iter().filter(|(_, replica)| is_deletable(replica));
         let total: u64 = sizes.map(|(_, replica)| replica.log.size_bytes()).sum();
         if total == 0 {
             return;
         }
-        let target = u128::from(excess + total / 16);
+
+        let bytes_to_delete = u128::from(excess + total / EXTRA_DELETION_DIVISOR);
         let mut moved = Vec::new();
         for (id, replica) in self.partitions.iter_mut().filter(|(_, replica)| is_deletable(replica)) {
-            let share = target * u128::from(replica.log.size_bytes()) / u128::from(total);
-            let mut removed = 0_u128;
-            let mut start_offset = replica.log.start_offset();
-            let high_watermark = replica.high_watermark;
-            let scanned = cx.log_reader().scan_headers(replica.log.id(), start_offset, &mut |header| {
-                if removed >= share || header.next_offset() > high_watermark {
-                    return ControlFlow::Break(());
-                }
-                removed += header.batch_size() as u128;
-                start_offset = header.next_offset();
-                ControlFlow::Continue(())
-            });
+            let share = bytes_to_delete * u128::from(replica.log.size_bytes()) / u128::from(total);
             // The next fetch reports what cannot be read.
-            if scanned.is_ok() && replica.log.advance_start_offset(cx, start_offset) {
+            let Ok(start_offset) = replica.offset_after_oldest_bytes(cx, share) else { continue };
+            if replica.log.advance_start_offset(cx, start_offset) {
                 moved.push(*id);
             }
         }
+
         for id in moved {
             self.on_log_start_moved(cx, id);
             self.complete_deletion_waits(cx, env, id);
@@ -205,6 +225,7 @@ impl ReplicaManager {
     pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
         self.reschedule_log_maintenance(cx);
+
         for id in self.maintenance.with_producers.clone() {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
             replica.log.expire_producers(cx.wall, env.config.producer_id_expiration_ms);
@@ -213,16 +234,17 @@ impl ReplicaManager {
         }
     }
 
-    /// Changed logs write their checkpoints.
+    /// Up to `max_logs` changed logs write their checkpoints. The others follow in the next steps.
     pub(super) fn write_log_checkpoints(&mut self, cx: &mut Ctx, max_logs: usize) {
         self.reschedule_log_maintenance(cx);
-        let some: Vec<PartitionId> = self.maintenance.needs_checkpoint.iter().copied().take(max_logs).collect();
-        for id in some {
+        let portion: Vec<PartitionId> = self.maintenance.needs_checkpoint.iter().copied().take(max_logs).collect();
+        for id in portion {
             self.maintenance.needs_checkpoint.remove(&id);
             if let Some(replica) = self.partitions.get_mut(&id) {
                 replica.log.checkpoint_if_changed(cx);
             }
         }
+
         let is_done = self.maintenance.needs_checkpoint.is_empty();
         self.schedule_maintenance_round(
             cx.now,
@@ -234,6 +256,7 @@ impl ReplicaManager {
 
     /// The log that needs compaction most, if one does.
     pub(super) fn dirtiest_log(&mut self, cx: &Ctx) -> Option<PartitionId> {
+        // Time alone may have changed the priority of these logs.
         while let Some(&(at, id)) = self.maintenance.cleaning_checks.first()
             && at <= cx.wall.0
         {
@@ -243,6 +266,7 @@ impl ReplicaManager {
             }
             self.mark_for_maintenance(id);
         }
+
         self.reschedule_log_maintenance(cx);
         self.maintenance.cleaning.last().map(|(_, id)| *id)
     }

@@ -1,8 +1,8 @@
 //! Transaction markers that a partition leader writes: they are appended like a coordinator's records, and acknowledged
 //! when the high watermark has passed them.
 
-use super::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition};
-use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
+use super::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex};
+use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
 use crate::io::Ctx;
 use crate::rpc::RpcTracker;
 use crate::txn::markers::{TxnMarkerId, marker_batch};
@@ -33,21 +33,18 @@ impl ReplicaManager {
             self.marker_results.push((target, ErrorCode::None));
             return Ok(());
         }
+
         let wait = ParkedRequestPartition {
-            at: (0, 0),
+            at: ResponseIndex::default(),
             partition: id,
             offset,
             wait_for: PurgatoryCondition::Replicated,
             is_done: false,
         };
         let deadline = cx.now.plus_millis(env.config.peer_request_timeout_ms);
-        self.park_request(
-            cx,
-            None,
-            Some(deadline),
-            DelayedOperationResponse::Marker { target, error: ErrorCode::None },
-            vec![wait],
-        );
+        let pending = DelayedOperationResponse::Marker { target, error: ErrorCode::None };
+        self.park_request(cx, None, Some(deadline), pending, vec![wait]);
+
         self.complete_replicated_waits(cx, env, id);
         self.flush_coordinator_writes(cx, rpc, env);
         Ok(())
@@ -64,8 +61,9 @@ impl ReplicaManager {
         id: PartitionId,
         marker: &TxnMarker,
     ) -> Result<i64, ErrorCode> {
-        let replica = self.find_serving_replica(env, id, -1, RequiredReplicaRole::Leader)?;
+        let replica = self.find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)?;
         let leader_epoch = replica.leader_epoch;
+
         // Version 2 bumps the epoch before the marker: one in the epoch of an open transaction is late, and must not
         // end a later one (KIP-890). Without an open transaction it is a repetition (KAFKA-19999).
         let is_late = marker.transaction_version >= EPOCH_BUMP_VERSION
@@ -76,6 +74,7 @@ impl ReplicaManager {
         if is_late || (cx.has_mutant(Mutant::MarkerRepetitionRefused) && replica.log.producers().any(is_known)) {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
+
         let batch = marker_batch(marker, cx.wall.0);
         let end = self.append_as_coordinator(cx, env, id, leader_epoch, vec![batch])?;
         self.replica_mut(id).expect("just written to").end_verification(marker.producer_id);

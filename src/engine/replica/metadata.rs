@@ -25,8 +25,15 @@ use std::sync::Arc;
 /// How much more work it is to create a log or to change a role than to handle a position or a decision.
 const ROLE_WEIGHT: usize = 4;
 
+/// The name and the settings of a topic, which its replicas share.
+#[derive(Clone)]
+struct ResolvedTopic {
+    name: Arc<str>,
+    config: Arc<TopicConfig>,
+}
+
 /// The configurations of topics, resolved once per portion.
-type TopicConfigCache = BTreeMap<TopicId, (Arc<str>, Arc<TopicConfig>)>;
+type TopicConfigCache = BTreeMap<TopicId, ResolvedTopic>;
 
 /// Partitions whose replicas have not applied all metadata. Usually the step that receives it applies it all. After a start, or the loss of another broker,
 /// there are thousands, and other work must not wait.
@@ -45,6 +52,7 @@ pub(super) struct PartitionsAwaitingMetadataUpdate {
 }
 
 impl PartitionsAwaitingMetadataUpdate {
+    /// Queues a partition. With `with_settings`, the settings of its topic are applied again too.
     fn add(&mut self, id: PartitionId, with_settings: bool) {
         *self.next_queue.entry(id).or_default() |= with_settings;
     }
@@ -55,6 +63,8 @@ impl PartitionsAwaitingMetadataUpdate {
         self.advance_queue_if_empty();
     }
 
+    /// Once the current queue is done, its metadata counts as applied, and the next queue takes its place. With two
+    /// queues, `applied_end` also advances while new metadata keeps arriving.
     fn advance_queue_if_empty(&mut self) {
         if self.queue.is_empty() {
             self.applied_end = self.queue_end;
@@ -66,11 +76,12 @@ impl PartitionsAwaitingMetadataUpdate {
         }
     }
 
+    /// Takes the next partition, and whether to apply the settings of its topic too.
     fn pop(&mut self) -> Option<(PartitionId, bool)> {
         let (id, with_settings) = self.queue.pop_first()?;
-        // Its latest state is applied.
-        let again = self.next_queue.remove(&id).unwrap_or(false);
-        Some((id, with_settings || again))
+        // Its latest state is applied, so a later entry is done too.
+        let later_with_settings = self.next_queue.remove(&id).unwrap_or(false);
+        Some((id, with_settings || later_with_settings))
     }
 
     /// Whether a partition has something to apply.
@@ -92,6 +103,7 @@ impl ReplicaManager {
             self.cleaner.unreadable.retain(|id| !delta.removed_topics.contains_key(&id.topic));
             self.moves.preferred.retain(|id, _| !delta.removed_topics.contains_key(&id.topic));
         }
+
         let was_current = self.is_metadata_current;
         self.begin_step(cx, env);
         // Metadata that became current in this step was applied completely.
@@ -102,6 +114,7 @@ impl ReplicaManager {
                 self.apply_delta(cx, env, delta);
             }
         }
+
         self.finish_step(cx, rpc, env);
     }
 
@@ -118,25 +131,27 @@ impl ReplicaManager {
 
     /// Compares all replicas with the complete image: after the start, and when a snapshot has replaced the image.
     pub(super) fn apply_full_image(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
-        self.mark_all_replicas_damaged(cx, env);
-        for id in self.partitions.keys() {
-            self.backlog.add(*id, true);
-        }
+        self.reconcile_store_damage(cx, env);
+
+        self.add_all_to_backlog();
         for (id, _, state) in env.image.partitions() {
             if state.replicas.contains(&env.broker) {
                 self.backlog.add(id, true);
             }
         }
+
         self.backlog.set_metadata_end(env.image.end_offset);
         self.apply_backlog(cx, env);
     }
 
+    /// Queues the partitions that a change of the metadata concerns, and applies the first portion.
     fn apply_delta(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, delta: &MetadataDelta) {
         for (topic, image) in &delta.removed_topics {
             for partition in image.partitions.keys() {
                 self.backlog.add(PartitionId::new(*topic, *partition), false);
             }
         }
+
         for resource in &delta.configs {
             match resource {
                 ConfigResource::Cluster => self.add_all_to_backlog(),
@@ -150,23 +165,28 @@ impl ReplicaManager {
                 ConfigResource::Broker(_) | ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => {}
             }
         }
+
         for id in &delta.partitions {
             self.backlog.add(*id, false);
         }
+
         if !delta.brokers.is_empty() {
             // Brokers joined, left, or may be in sync again: leaders with such a follower check their ISR.
-            let affects = |leader: &PartitionLeaderState| {
+            let has_changed_follower = |leader: &PartitionLeaderState| {
                 leader.followers.keys().any(|follower| delta.brokers.contains(follower))
             };
-            let all = self.partitions.iter();
-            for (id, _) in all.filter(|(_, replica)| replica.as_leader().is_some_and(affects)) {
-                self.backlog.add(*id, false);
+            for (id, replica) in self.partitions.iter() {
+                if replica.as_leader().is_some_and(has_changed_follower) {
+                    self.backlog.add(*id, false);
+                }
             }
         }
+
         self.backlog.set_metadata_end(env.image.end_offset);
         self.apply_backlog(cx, env);
     }
 
+    /// Queues all replicas of this broker, with the settings of their topics.
     fn add_all_to_backlog(&mut self) {
         for id in self.partitions.keys() {
             self.backlog.add(*id, true);
@@ -181,6 +201,7 @@ impl ReplicaManager {
             self.apply_backlog_entry(cx, env, id, with_settings, &mut configs);
             self.backlog.advance_queue_if_empty();
         }
+
         if !self.backlog.queue.is_empty() && !std::mem::replace(&mut self.backlog.is_scheduled, true) {
             self.timers.set(cx.now.just_after(), ReplicaManagerTimer::Metadata);
         }
@@ -204,17 +225,21 @@ impl ReplicaManager {
     ) {
         let state = env.image.partition(id).filter(|state| state.replicas.contains(&env.broker));
         let Some(state) = state else { return self.remove_replica(cx, env, id) };
+
         if !self.partitions.contains_key(&id) {
             self.create_replica(cx, env, id, configs);
         } else if with_settings {
             self.configure_replica(env, id, configs);
         }
         self.apply_partition_state(cx, env, id, state);
+
         // Another minimum, or other brokers, may raise the high watermark and let a follower join.
         self.raise_high_watermark(cx, env, id);
         self.maybe_expand_isr(cx, env, id);
     }
 
+    /// Applies leader, replicas and ISR to an existing replica. A new leader epoch gives it a new role, and a state
+    /// that is older than its own changes neither.
     fn apply_partition_state(
         &mut self,
         cx: &mut Ctx,
@@ -222,7 +247,7 @@ impl ReplicaManager {
         id: PartitionId,
         state: &PartitionState,
     ) {
-        let replica = self.partitions.get_mut(&id).expect("just made");
+        let replica = self.partitions.get_mut(&id).expect("the replica exists");
         if state.leader_epoch > replica.leader_epoch {
             replica.partition_epoch = state.partition_epoch;
             if state.leader == Some(env.broker) {
@@ -242,10 +267,12 @@ impl ReplicaManager {
                 replica.partition_epoch = state.partition_epoch;
             }
         }
+
         self.reconcile_damaged_replica(cx, env, id, state);
         self.apply_early_positions(cx, env, id);
     }
 
+    /// Creates an empty replica without a role.
     fn create_replica(
         &mut self,
         cx: &mut Ctx,
@@ -253,20 +280,21 @@ impl ReplicaManager {
         id: PartitionId,
         configs: &mut TopicConfigCache,
     ) {
-        let (topic, config) = resolve_topic_config(env, id.topic, configs);
+        let ResolvedTopic { name, config } = resolve_topic_config(env, id.topic, configs);
         let dir = self.choose_log_dir(env, id);
-        let mut log = PartitionLog::create(cx, self.dirs.allocate_log_id(dir), id, &topic);
+        let mut log = PartitionLog::create(cx, self.dirs.allocate_log_id(dir), id, &name);
         log.configure_segments(&config);
-        self.partitions.insert(id, Replica::new(log, topic, config, 0));
+        self.partitions.insert(id, Replica::new(log, name, config, 0));
         self.mark_for_maintenance(id);
     }
 
+    /// Applies the current settings of its topic to a replica.
     fn configure_replica(&mut self, env: &ReplicaManagerContext, id: PartitionId, configs: &mut TopicConfigCache) {
-        let (topic, config) = resolve_topic_config(env, id.topic, configs);
+        let ResolvedTopic { name, config } = resolve_topic_config(env, id.topic, configs);
         if let Some(replica) = self.partitions.get_mut(&id) {
             replica.log.configure_segments(&config);
             // Shared with the topic's other partitions.
-            replica.topic = topic;
+            replica.topic = name;
             replica.config = config;
         }
         self.mark_for_maintenance(id);
@@ -279,27 +307,31 @@ impl ReplicaManager {
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         replica.leader = Some(env.broker);
         replica.leader_epoch = state.leader_epoch;
+
         if !cx.has_mutant(Mutant::NoEpochAtLeaderStart) {
             replica.log.begin_epoch(cx, state.leader_epoch);
         }
+
         let log_end = replica.log.end_offset();
         let mut leader = PartitionLeaderState::new(log_end, env.broker, &state.replicas, &state.isr, cx.now);
         leader.stalled_since = (replica.high_watermark < log_end).then_some(cx.now);
         let high_watermark = replica.high_watermark;
-        match std::mem::replace(&mut replica.role, ReplicaRoleState::Leader(Box::new(leader))) {
-            ReplicaRoleState::Leader(mut old) => {
-                let leader = replica.as_leader_mut().expect("just made");
-                leader.waits_replicated.append(&mut old.waits_replicated);
-                leader.waits_persisted.append(&mut old.waits_persisted);
-                leader.waits_deleted.append(&mut old.waits_deleted);
-                self.deactivate_for_followers(id, old.followers.keys());
-            }
-            ReplicaRoleState::Follower | ReplicaRoleState::Idle => {}
+
+        let old_role = std::mem::replace(&mut replica.role, ReplicaRoleState::Leader(Box::new(leader)));
+        if let ReplicaRoleState::Leader(mut old) = old_role {
+            let leader = replica.as_leader_mut().expect("just made");
+            leader.waits_replicated.append(&mut old.waits_replicated);
+            leader.waits_persisted.append(&mut old.waits_persisted);
+            leader.waits_deleted.append(&mut old.waits_deleted);
+            // Positions from the old epoch do not count.
+            self.deactivate_for_followers(id, old.followers.keys());
         }
+
         self.track_unpersisted_write(cx, id);
         self.record_coordinator_change(id);
         cx.emit(EventKind::BecameLeader { partition: id, leader_epoch: state.leader_epoch, log_end, high_watermark });
         self.notify_watchers(id);
+        // A leader without other in-sync replicas commits its records at once.
         self.raise_high_watermark(cx, env, id);
         self.schedule_lag_check(cx, env, id);
     }
@@ -310,10 +342,12 @@ impl ReplicaManager {
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         replica.leader = state.leader;
         replica.leader_epoch = state.leader_epoch;
+
         if let ReplicaRoleState::Leader(old) = std::mem::replace(&mut replica.role, ReplicaRoleState::Follower) {
             self.deactivate_for_followers(id, old.followers.keys());
             self.fail_partition_waits(cx, env, id, *old);
         }
+
         let leader_epoch = state.leader_epoch;
         let leader = state.leader;
         cx.emit(EventKind::BecameFollower { partition: id, leader_epoch, leader });
@@ -322,6 +356,7 @@ impl ReplicaManager {
             self.truncate_to_high_watermark(cx, id);
         }
         self.record_coordinator_change(id);
+
         if let Some(leader) = leader {
             if state.is_replica_damaged(env.broker) {
                 self.truncate_at_damage(cx, id);
@@ -336,15 +371,18 @@ impl ReplicaManager {
         if !self.partitions.contains_key(&id) {
             return;
         }
+
         self.stop_fetching(id);
         self.notify_watchers(id);
         self.record_coordinator_change(id);
         self.remove_non_current_logs(cx, id);
+
         let replica = self.partitions.remove(&id).expect("just seen");
         self.maintenance.remove(id, &replica);
         self.checkpoint.remove(replica.log.id());
         self.prepare_log_deletion(cx, replica.log.id());
         replica.log.delete(cx);
+
         if let ReplicaRoleState::Leader(old) = replica.role {
             self.deactivate_for_followers(id, old.followers.keys());
             self.fail_partition_waits(cx, env, id, *old);
@@ -353,14 +391,11 @@ impl ReplicaManager {
 }
 
 /// A topic's name and configuration.
-fn resolve_topic_config(
-    env: &ReplicaManagerContext,
-    topic: TopicId,
-    configs: &mut TopicConfigCache,
-) -> (Arc<str>, Arc<TopicConfig>) {
-    let (name, config) = configs.entry(topic).or_insert_with(|| {
+fn resolve_topic_config(env: &ReplicaManagerContext, topic: TopicId, configs: &mut TopicConfigCache) -> ResolvedTopic {
+    let resolved = configs.entry(topic).or_insert_with(|| {
         let name = env.image.topics.get(&topic).map(|topic| topic.name.as_str()).unwrap_or_default();
-        (Arc::from(name), Arc::new(topic_config_for_broker(env.image, env.config, env.broker, name)))
+        let config = topic_config_for_broker(env.image, env.config, env.broker, name);
+        ResolvedTopic { name: Arc::from(name), config: Arc::new(config) }
     });
-    (Arc::clone(name), Arc::clone(config))
+    resolved.clone()
 }

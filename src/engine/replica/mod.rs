@@ -55,6 +55,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use timers::{ReplicaManagerTimer, ReplicaTimerQueue};
 
+/// An unknown leader epoch. A request with it is not fenced (KIP-320).
+const NO_LEADER_EPOCH: i32 = -1;
+
 /// How often expired producers are looked for (`producer.id.expiration.check.interval.ms`).
 const PRODUCER_CHECK_INTERVAL_MS: u64 = 600_000;
 
@@ -76,6 +79,14 @@ pub struct ReplicaManagerContext<'a> {
     pub is_fenced: bool,
 }
 
+/// A step that wrote to a replica's log.
+#[derive(Debug, Clone, Copy)]
+struct UnpersistedWrite {
+    /// The step's persist sequence number.
+    seq: u64,
+    partition: PartitionId,
+}
+
 /// All replicas on a broker, with their fetchers, fetch sessions and waiting requests (Kafka's `ReplicaManager`).
 #[derive(Debug, Clone, Default)]
 pub struct ReplicaManager {
@@ -88,13 +99,17 @@ pub struct ReplicaManager {
     is_metadata_current: bool,
     controller: Option<BrokerId>,
     /// Steps that wrote to logs and are not known to be safe yet, in order.
-    unpersisted_writes: VecDeque<(u64, PartitionId)>,
+    unpersisted_writes: VecDeque<UnpersistedWrite>,
     timers: ReplicaTimerQueue,
     maintenance: maintenance::LogMaintenanceSchedule,
     cleaner: cleaner::LogCleaner,
+    /// The fetches of this broker, by the leader that they go to.
     fetchers: BTreeMap<BrokerId, follower::ReplicaFetcher>,
+    /// Leaders whose fetcher may have something to send at the end of this step.
     touched_fetchers: BTreeSet<BrokerId>,
+    /// The fetches of other brokers, by the follower that they come from.
     follower_sessions: BTreeMap<BrokerId, follower_sessions::FollowerFetchSession>,
+    /// Followers whose waiting fetch may be answered at the end of this step.
     touched_followers: BTreeSet<BrokerId>,
     throttle: throttle::ReplicationThrottle,
     client_fetches: session::BrokerFetchSessionManager,
@@ -134,15 +149,17 @@ impl ReplicaManager {
         let checkpoint = checkpoint::HighWatermarkCheckpoint::recover(cx.log_reader());
         let mut replicas = ReplicaManager { dirs, damages, checkpoint, ..ReplicaManager::default() };
         replicas.migrate_legacy_checkpoint(cx);
-        let config = Arc::new(TopicConfig::default());
+
+        // Future and replaced logs also occupy an id and a directory.
         let is_data = |info: &StoreLogSummary| info.log != LogId::METADATA;
-        cx.log_reader()
-            .log_summaries()
-            .iter()
-            .filter(|info| is_data(info))
-            .for_each(|info| replicas.dirs.add_log(info.log));
+        for info in cx.log_reader().log_summaries().into_iter().filter(is_data) {
+            replicas.dirs.add_log(info.log);
+        }
         let current = moves::current_logs(cx.log_reader());
         replicas.recover_moves(cx, &current);
+
+        // The settings of the topics arrive later, with the metadata.
+        let config = Arc::new(TopicConfig::default());
         for info in current.into_iter().filter(is_data) {
             let high_watermark = replicas.checkpoint.get(info.log).unwrap_or(info.start_offset);
             let id = info.partition;
@@ -150,6 +167,7 @@ impl ReplicaManager {
             let log = replicas.damages.recover_log(cx, &info, &config)?;
             replicas.partitions.insert(id, Replica::new(log, topic, Arc::clone(&config), high_watermark));
         }
+
         Ok(replicas)
     }
 
@@ -182,13 +200,15 @@ impl ReplicaManager {
     /// Everything written up to a step is safe now.
     pub(crate) fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext, seq: u64) {
         self.begin_step(cx, env);
-        while let Some(&(write_seq, id)) = self.unpersisted_writes.front() {
-            if write_seq > seq {
-                break;
-            }
+
+        while let Some(&write) = self.unpersisted_writes.front()
+            && write.seq <= seq
+        {
             self.unpersisted_writes.pop_front();
+            let id = write.partition;
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
-            replica.log.on_persisted(write_seq);
+
+            replica.log.on_persisted(write.seq);
             if replica.is_leader() {
                 self.complete_persisted_waits(cx, env, id);
                 self.raise_high_watermark(cx, env, id);
@@ -196,12 +216,13 @@ impl ReplicaManager {
                 self.on_follower_persisted(id);
             }
         }
+
         self.on_moves_persisted(cx, seq);
         self.enforce_memory_limit(cx, env);
         self.finish_step(cx, rpc, env);
     }
 
-    /// The store takes writes again.
+    /// The store takes writes again: the fetchers, which paused while it was full, continue.
     pub(crate) fn on_store_writable(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.begin_step(cx, env);
         self.touched_fetchers.extend(self.fetchers.keys().copied());
@@ -267,6 +288,7 @@ impl ReplicaManager {
         self.purgatory.len() + self.client_fetches.parked_count()
     }
 
+    /// Runs a timer that is due.
     fn on_timer(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, timer: ReplicaManagerTimer) {
         match timer {
             ReplicaManagerTimer::Parked(parked) => self.expire_parked_request(cx, env, parked),
@@ -297,25 +319,29 @@ impl ReplicaManager {
             self.controller = env.controller;
             self.isr_changes.on_controller_changed();
         }
+
         if !self.is_metadata_current && env.broker_epoch.is_some() {
-            let registered = env.image.brokers.get(&env.broker).map(|registered| registered.broker_epoch);
-            if registered == env.broker_epoch {
+            let registered_epoch = env.image.brokers.get(&env.broker).map(|registered| registered.broker_epoch);
+            if registered_epoch == env.broker_epoch {
                 self.is_metadata_current = true;
-                let first_ms = env.config.retention_check_interval_ms.min(FIRST_RETENTION_CHECK_MS);
-                self.timers.set(cx.now.plus_millis(first_ms), ReplicaManagerTimer::Retention);
-                self.timers.set(
-                    cx.now.plus_millis(env.config.own_retention_check_interval_ms),
-                    ReplicaManagerTimer::OwnRetention,
-                );
-                self.timers.set(cx.now.plus_millis(env.config.cleaner_backoff_ms), ReplicaManagerTimer::Cleaner);
-                self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
-                self.timers.set(
-                    cx.now.plus_millis(maintenance::LOG_CHECKPOINT_INTERVAL_MS),
-                    ReplicaManagerTimer::LogCheckpoints,
-                );
+                self.start_maintenance_timers(cx.now, env.config);
                 self.apply_full_image(cx, env);
                 self.resume_moves(cx);
             }
+        }
+    }
+
+    /// Schedules the first round of each regular task. Each round schedules the next one.
+    fn start_maintenance_timers(&mut self, now: Instant, config: &ClusterConfig) {
+        let first_retention_ms = config.retention_check_interval_ms.min(FIRST_RETENTION_CHECK_MS);
+        for (delay_ms, timer) in [
+            (first_retention_ms, ReplicaManagerTimer::Retention),
+            (config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
+            (config.cleaner_backoff_ms, ReplicaManagerTimer::Cleaner),
+            (PRODUCER_CHECK_INTERVAL_MS, ReplicaManagerTimer::Producers),
+            (maintenance::LOG_CHECKPOINT_INTERVAL_MS, ReplicaManagerTimer::LogCheckpoints),
+        ] {
+            self.timers.set(now.plus_millis(delay_ms), timer);
         }
     }
 
@@ -323,7 +349,9 @@ impl ReplicaManager {
     fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaManagerContext) {
         self.complete_ready_client_fetches(cx, env);
         self.respond_to_ready_followers(cx);
+        // The reads for these responses may have found damage.
         self.record_damaged_ranges(cx, env);
+
         self.send_fetches(cx, rpc, env);
         self.send_isr_changes(cx, rpc, env);
         self.write_checkpoint_if_urgent(cx);
@@ -336,7 +364,7 @@ impl ReplicaManager {
             && replica.last_write_seq != seq
         {
             replica.last_write_seq = seq;
-            self.unpersisted_writes.push_back((seq, id));
+            self.unpersisted_writes.push_back(UnpersistedWrite { seq, partition: id });
             self.maintenance.mark_log_changed(id, replica);
         }
     }
@@ -361,17 +389,19 @@ impl ReplicaManager {
         env: &ReplicaManagerContext,
         id: PartitionId,
         current_leader_epoch: i32,
-        access: RequiredReplicaRole,
+        required_role: RequiredReplicaRole,
     ) -> Result<&Replica, ErrorCode> {
         if env.image.partition(id).is_none() {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
+
         let replica =
             self.partitions.get(&id).filter(|_| self.is_metadata_current).ok_or(ErrorCode::NotLeaderOrFollower)?;
         replica.check_leader_epoch(current_leader_epoch)?;
-        if replica.leader_epoch < 0 || (access == RequiredReplicaRole::Leader && !replica.is_leader()) {
+        if replica.leader_epoch < 0 || (required_role == RequiredReplicaRole::Leader && !replica.is_leader()) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
+
         if !replica.is_leader() && self.damages.is_damaged(id) {
             // A reader would skip the missing records.
             return Err(ErrorCode::KafkaStorageError);
@@ -399,6 +429,7 @@ impl ReplicaManager {
         self.partitions.get_mut(&id)
     }
 
+    /// All replicas, in the order of their partitions.
     pub(crate) fn replicas(&self) -> impl Iterator<Item = (PartitionId, &Replica)> {
         self.partitions.iter().map(|(id, replica)| (*id, replica))
     }

@@ -41,12 +41,20 @@ const PAUSE_MS: u64 = 3;
 /// The pause if nothing can be copied: the store is full, or the log is damaged.
 const BLOCKED_PAUSE_MS: u64 = 100;
 
+/// The offsets that a future log has.
+#[derive(Debug, Clone, Copy)]
+struct CopiedOffsets {
+    start: i64,
+    /// The offset after the last record.
+    end: i64,
+}
+
 /// A future log.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FutureLog {
     pub log: LogId,
-    /// Its first offset and its end; `None` before the first step.
-    range: Option<(i64, i64)>,
+    /// Its offsets; `None` before the first step, and when the copy has to start again.
+    range: Option<CopiedOffsets>,
     pub size_bytes: u64,
     /// After a restart: the offset up to which it was compared with the current log.
     compared: Option<i64>,
@@ -61,59 +69,59 @@ impl FutureLog {
     fn from_stored(info: &StoreLogSummary) -> FutureLog {
         let start = info.start_offset;
         let end = info.end_offset;
-        FutureLog { range: Some((start, end)), compared: Some(start), ..FutureLog::new(info.log) }
+        FutureLog { range: Some(CopiedOffsets { start, end }), compared: Some(start), ..FutureLog::new(info.log) }
     }
 
-    /// Removes what the current log has lost from an offset on. Of an earlier start, or a later one than its end, nothing is of use.
+    /// Removes what the current log has lost from `changed_from` on. The copy starts again if that is before its start, or if
+    /// the current log now starts after its end.
     fn truncate(&mut self, cx: &mut Ctx, log: &PartitionLog, changed_from: Option<i64>) -> Result<(), LogReadError> {
-        let is_usable = |(start, end): &(i64, i64)| {
-            changed_from.is_none_or(|changed_from| changed_from >= *start) && log.start_offset() <= *end
+        let is_usable = |range: &CopiedOffsets| {
+            changed_from.is_none_or(|changed_from| changed_from >= range.start) && log.start_offset() <= range.end
         };
         self.range = self.range.filter(is_usable);
-        let (Some((_, end)), Some(changed_from)) = (&mut self.range, changed_from) else { return Ok(()) };
-        if changed_from < *end {
-            let mut removed = 0;
-            cx.log_reader().scan_headers(self.log, changed_from, &mut |header| {
-                removed += batch_size(header);
-                ControlFlow::Continue(())
-            })?;
-            cx.write(StorageOp::Truncate { log: self.log, end_offset: changed_from });
-            self.size_bytes = self.size_bytes.saturating_sub(removed);
-            *end = changed_from;
+
+        let (Some(range), Some(changed_from)) = (&mut self.range, changed_from) else { return Ok(()) };
+        if changed_from >= range.end {
+            return Ok(());
         }
+
+        let mut removed_bytes = 0;
+        cx.log_reader().scan_headers(self.log, changed_from, &mut |header| {
+            removed_bytes += batch_size(header);
+            ControlFlow::Continue(())
+        })?;
+        cx.write(StorageOp::Truncate { log: self.log, end_offset: changed_from });
+        self.size_bytes = self.size_bytes.saturating_sub(removed_bytes);
+        range.end = changed_from;
         Ok(())
     }
 
     /// Compares the next batches with those of the current log, by their headers and up to a size. The first difference ends the future log. Returns whether
     /// there is more to compare.
     fn verify_next_batches(&mut self, cx: &mut Ctx, log: &PartitionLog, max_bytes: u64) -> Result<bool, LogReadError> {
-        let (Some((start, end)), Some(from)) = (self.range, self.compared) else { return Ok(false) };
+        let (Some(CopiedOffsets { start, end }), Some(from)) = (self.range, self.compared) else { return Ok(false) };
         let from = from.max(log.start_offset()).min(end);
-        let headers = |id: LogId| -> Result<Vec<BatchHeader>, LogReadError> {
-            let mut found = Vec::new();
-            let mut bytes = 0;
-            cx.log_reader().scan_headers(id, from, &mut |header| {
-                found.push(*header);
-                bytes += batch_size(header);
-                if bytes < max_bytes { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-            })?;
-            Ok(found)
-        };
-        let ours = headers(log.id())?;
-        let theirs = headers(self.log)?;
-        let same = ours.iter().zip(&theirs).take_while(|(ours, theirs)| ours == theirs).count();
-        let bytes: u64 = theirs[..same].iter().map(batch_size).sum();
+
+        let current = read_headers(cx.log_reader(), log.id(), from, max_bytes)?;
+        let copied = read_headers(cx.log_reader(), self.log, from, max_bytes)?;
+        let equal_count = current.iter().zip(&copied).take_while(|(current, copied)| current == copied).count();
+        let equal = &copied[..equal_count];
+        let bytes: u64 = equal.iter().map(batch_size).sum();
         self.size_bytes += bytes;
-        match theirs[..same].last().map(BatchHeader::next_offset) {
+
+        match equal.last().map(BatchHeader::next_offset) {
+            // The limit has ended the comparison.
             Some(next) if bytes >= max_bytes && next < end => {
                 self.compared = Some(next);
                 return Ok(true);
             }
+            // A difference has ended it.
             Some(next) if next < end => {
                 cx.write(StorageOp::Truncate { log: self.log, end_offset: next });
-                self.range = Some((start, next));
+                self.range = Some(CopiedOffsets { start, end: next });
             }
             Some(_) => {}
+            // The first batch differs, so the copy starts again.
             None if from < end => self.range = None,
             None => {}
         }
@@ -123,8 +131,20 @@ impl FutureLog {
 
     /// The offset up to which it has the current log.
     pub(crate) fn end_offset(&self) -> i64 {
-        self.range.map_or(0, |(_, end)| end)
+        self.range.map_or(0, |range| range.end)
     }
+}
+
+/// The headers of a log's batches from an offset on, until they have at least `max_bytes`.
+fn read_headers(read: &dyn LogReader, log: LogId, from: i64, max_bytes: u64) -> Result<Vec<BatchHeader>, LogReadError> {
+    let mut headers = Vec::new();
+    let mut bytes = 0;
+    read.scan_headers(log, from, &mut |header| {
+        headers.push(*header);
+        bytes += batch_size(header);
+        if bytes < max_bytes { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    })?;
+    Ok(headers)
 }
 
 fn batch_size(header: &BatchHeader) -> u64 {
@@ -135,9 +155,19 @@ fn batch_size(header: &BatchHeader) -> u64 {
 enum LogDirCopyOutcome {
     /// There is nothing to copy, although the logs do not end at the same offset: the current one ends in a gap.
     Nothing,
+    /// Batches were copied or compared, and more follow.
     Some,
     /// The future log has all batches.
     Everything,
+}
+
+/// A log whose place a future log has taken.
+#[derive(Debug, Clone, Copy)]
+struct ReplacedLog {
+    /// The persist sequence number of the step that replaced it.
+    seq: u64,
+    partition: PartitionId,
+    log: LogId,
 }
 
 /// The moves of a broker's replicas.
@@ -147,12 +177,14 @@ pub(crate) struct LogDirMoves {
     /// The partition that was copied last, for round robin.
     last: Option<PartitionId>,
     /// Logs to delete when a step is persisted.
-    replaced: VecDeque<(u64, PartitionId, LogId)>,
+    replaced: VecDeque<ReplacedLog>,
     /// The directories of replicas that this broker does not have yet (`LogManager.preferredLogDirs`).
     pub(super) preferred: BTreeMap<PartitionId, LogDirNumber>,
     is_scheduled: bool,
-    /// When the last step copied something, and how many bytes.
-    copied: (Instant, u64),
+    /// When the last step copied something.
+    copied_at: Instant,
+    /// How much that step copied.
+    copied_bytes: u64,
 }
 
 impl LogDirMoves {
@@ -169,7 +201,8 @@ pub fn future_marker_key(log: LogId) -> String {
 
 /// The log that a named value marks as a future one.
 pub fn parse_future_marker_key(key: &str) -> Option<LogId> {
-    key.strip_prefix(DIR_META_PREFIX)?.split_once('/')?.1.strip_prefix(FUTURE_PREFIX)?.parse().ok().map(LogId)
+    let (_dir, name) = key.strip_prefix(DIR_META_PREFIX)?.split_once('/')?;
+    name.strip_prefix(FUTURE_PREFIX)?.parse().ok().map(LogId)
 }
 
 /// The future logs of a store, with those that were never created.
@@ -181,11 +214,16 @@ fn future_log_ids(read: &dyn LogReader) -> BTreeSet<LogId> {
 pub fn current_logs(read: &dyn LogReader) -> Vec<StoreLogSummary> {
     let logs = read.log_summaries();
     let future_ids = future_log_ids(read);
+
+    // Numbers rise, so of several logs of a partition the one with the highest has replaced the others.
     let mut latest: BTreeMap<PartitionId, LogId> = BTreeMap::new();
     for info in logs.iter().filter(|info| !future_ids.contains(&info.log)) {
         let log = latest.entry(info.partition).or_insert(info.log);
-        *log = if info.log.number() > log.number() { info.log } else { *log };
+        if info.log.number() > log.number() {
+            *log = info.log;
+        }
     }
+
     logs.into_iter().filter(|info| latest.get(&info.partition) == Some(&info.log)).collect()
 }
 
@@ -197,24 +235,28 @@ impl ReplicaManager {
         if future_ids.is_empty() && logs.len() == current.len() {
             return;
         }
+
         let current: BTreeMap<PartitionId, LogId> = current.iter().map(|info| (info.partition, info.log)).collect();
         let existing: BTreeSet<LogId> = logs.iter().map(|info| info.log).collect();
         for log in future_ids {
             self.dirs.reserve_id(log);
             if !existing.contains(&log) {
+                // The crash came between the mark and the creation of the log.
                 cx.write(StorageOp::DeleteMeta { key: future_marker_key(log) });
             }
         }
+
         for info in logs {
             let StoreLogSummary { log, partition, .. } = info;
             let latest = current.get(&partition).copied();
             if latest == Some(log) {
                 continue;
             }
+
             let is_future = cx.log_reader().meta_value(&future_marker_key(log)).is_some();
             match latest {
                 // The current log may have been replaced just before the crash, and not be synced.
-                Some(latest) if !is_future => self.defer_replaced_log_deletion(cx, partition, (log, latest)),
+                Some(latest) if !is_future => self.defer_replaced_log_deletion(cx, partition, log, latest),
                 Some(latest) if latest.number() < log.number() && !self.moves.futures.contains_key(&partition) => {
                     self.moves.futures.insert(partition, FutureLog::from_stored(&info));
                 }
@@ -228,10 +270,12 @@ impl ReplicaManager {
         if self.moves.futures.get(&id).is_some_and(|future| future.log.dir() != dir) {
             self.cancel_move(cx, id);
         }
+
         let Some(replica) = self.partitions.get(&id) else { return };
         if replica.log.id().dir() == dir || self.moves.futures.contains_key(&id) {
             return;
         }
+
         let log = self.dirs.allocate_log_id(dir);
         cx.write(StorageOp::PutMeta { key: future_marker_key(log), value: Bytes::new() });
         cx.write(StorageOp::CreateLog { log, partition: id, topic: replica.topic.to_string() });
@@ -252,7 +296,7 @@ impl ReplicaManager {
     /// The replica is removed, with all of its logs but the current one.
     pub(super) fn remove_non_current_logs(&mut self, cx: &mut Ctx, id: PartitionId) {
         self.cancel_move(cx, id);
-        let (removed, left) = std::mem::take(&mut self.moves.replaced).into_iter().partition(|(_, of, _)| *of == id);
+        let (removed, left) = std::mem::take(&mut self.moves.replaced).into_iter().partition(|old| old.partition == id);
         self.moves.replaced = left;
         self.delete_replaced_logs(cx, removed);
     }
@@ -264,9 +308,9 @@ impl ReplicaManager {
 
     /// Everything up to a step is persisted: deletes the logs that were replaced by then.
     pub(super) fn on_moves_persisted(&mut self, cx: &mut Ctx, seq: u64) {
-        if self.moves.replaced.front().is_some_and(|(at, ..)| *at <= seq) {
-            let due = self.moves.replaced.partition_point(|(at, ..)| *at <= seq);
-            let due = self.moves.replaced.drain(..due).collect();
+        if self.moves.replaced.front().is_some_and(|old| old.seq <= seq) {
+            let due_count = self.moves.replaced.partition_point(|old| old.seq <= seq);
+            let due = self.moves.replaced.drain(..due_count).collect();
             self.delete_replaced_logs(cx, due);
         }
     }
@@ -277,12 +321,15 @@ impl ReplicaManager {
         if let Some(pause_ms) = self.log_move_delay_ms(cx, env) {
             return self.schedule_moves(cx, pause_ms);
         }
+
+        // The moves take turns.
         let after = self.moves.last.map_or(Bound::Unbounded, Bound::Excluded);
         let next = self.moves.futures.range((after, Bound::Unbounded)).next().or(self.moves.futures.first_key_value());
         let Some((id, mut future)) = next.map(|(id, future)| (*id, *future)) else { return };
         self.moves.last = Some(id);
+
         let mut pause_ms = BLOCKED_PAUSE_MS;
-        let before = future.size_bytes;
+        let size_before = future.size_bytes;
         if cx.log_reader().has_write_capacity() && !self.damages.is_damaged(id) {
             match self.copy_next_batches(cx, env, id, &mut future) {
                 Ok(LogDirCopyOutcome::Everything) => self.promote_future_log(cx, id, future),
@@ -295,17 +342,22 @@ impl ReplicaManager {
                     future = FutureLog::new(future.log);
                 }
             }
-            self.moves.copied = (cx.now, future.size_bytes.saturating_sub(before));
+
+            self.moves.copied_at = cx.now;
+            self.moves.copied_bytes = future.size_bytes.saturating_sub(size_before);
+            // A promoted log has no entry any more.
             self.moves.futures.entry(id).and_modify(|known| *known = future);
         }
+
         self.schedule_moves(cx, pause_ms);
     }
 
-    /// How long the limit delays the next step.
+    /// How long the rate limit delays the next step; `None` if it does not. A long delay is split, so that a new limit
+    /// is noticed.
     fn log_move_delay_ms(&self, cx: &Ctx, env: &ReplicaManagerContext) -> Option<u64> {
         let rate: u64 = broker_config_value(env.image, env.config, env.broker, RATE_CONFIG)?.trim().parse().ok()?;
-        let (at, bytes) = self.moves.copied;
-        let due = at.plus_millis(bytes.saturating_mul(1_000) / rate.max(1));
+        let copy_duration_ms = self.moves.copied_bytes.saturating_mul(1_000) / rate.max(1);
+        let due = self.moves.copied_at.plus_millis(copy_duration_ms);
         (due > cx.now).then(|| RATE_CHECK_MS.min(due.as_millis() - cx.now.as_millis()).max(1))
     }
 
@@ -321,63 +373,70 @@ impl ReplicaManager {
         let changed_from = replica.log.take_first_changed_offset();
         let log = &replica.log;
         future.truncate(cx, log, changed_from)?;
-        let bytes = SLICE_BYTES.min(env.config.replica_fetch_max_bytes);
-        if future.verify_next_batches(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
+
+        let max_bytes = SLICE_BYTES.min(env.config.replica_fetch_max_bytes);
+        if future.verify_next_batches(cx, log, u64::from(max_bytes) * COMPARED_FACTOR)? {
             return Ok(LogDirCopyOutcome::Some);
         }
-        let bytes = usize::try_from(bytes).expect("a small number");
-        let from = future.range.map_or(log.start_offset(), |(_, end)| end);
-        let batches = log.read(cx.log_reader(), from, bytes, log.end_offset())?;
-        let (_, end) = match &mut future.range {
-            Some(extent) => extent,
+
+        let max_bytes = usize::try_from(max_bytes).expect("a small number");
+        let from = future.range.map_or(log.start_offset(), |range| range.end);
+        let batches = log.read(cx.log_reader(), from, max_bytes, log.end_offset())?;
+        let range = match &mut future.range {
+            Some(range) => range,
             none => {
                 // The log may start within a batch.
                 let offset = batches.first().map_or(from, |first| first.header.base_offset.min(from));
                 cx.write(StorageOp::Reset { log: future.log, offset });
                 future.size_bytes = 0;
-                none.insert((offset, offset))
+                none.insert(CopiedOffsets { start: offset, end: offset })
             }
         };
-        let is_new = !batches.is_empty();
+
+        let has_copied = !batches.is_empty();
         for batch in batches {
-            *end = batch.header.next_offset();
+            range.end = batch.header.next_offset();
             future.size_bytes += batch_size(&batch.header);
             cx.write(StorageOp::Append { log: future.log, batch });
         }
-        Ok(match is_new {
-            _ if *end == log.end_offset() => LogDirCopyOutcome::Everything,
-            true => LogDirCopyOutcome::Some,
-            false => LogDirCopyOutcome::Nothing,
-        })
+
+        if range.end == log.end_offset() {
+            return Ok(LogDirCopyOutcome::Everything);
+        }
+        Ok(if has_copied { LogDirCopyOutcome::Some } else { LogDirCopyOutcome::Nothing })
     }
 
     /// The future log becomes the current one (`Partition.maybeReplaceCurrentWithFutureReplica`).
     fn promote_future_log(&mut self, cx: &mut Ctx, id: PartitionId, future: FutureLog) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let old = replica.log.id();
-        replica.log = replica.log.move_to_log_id(cx, future.log, future.range.map_or(0, |(start, _)| start));
+        let stored_start = future.range.map_or(0, |range| range.start);
+        replica.log = replica.log.move_to_log_id(cx, future.log, stored_start);
         // Before the mark goes: a start with the new log also finds its high watermark.
         self.checkpoint.set_and_write(cx, future.log, replica.high_watermark);
+
         self.moves.futures.remove(&id);
-        self.defer_replaced_log_deletion(cx, id, (old, future.log));
+        self.defer_replaced_log_deletion(cx, id, old, future.log);
         self.track_unpersisted_write(cx, id);
         cx.emit(EventKind::LogDirChanged { partition: id, from: old.dir().0, to: future.log.dir().0 });
     }
 
     /// One log has replaced another, which is deleted when that is synced.
-    fn defer_replaced_log_deletion(&mut self, cx: &mut Ctx, id: PartitionId, (old, new): (LogId, LogId)) {
+    fn defer_replaced_log_deletion(&mut self, cx: &mut Ctx, id: PartitionId, old: LogId, new: LogId) {
         cx.write_synced(StorageOp::DeleteMeta { key: future_marker_key(new) });
-        self.moves.replaced.push_back((cx.persist_seq(), id, old));
+        self.moves.replaced.push_back(ReplacedLog { seq: cx.persist_seq(), partition: id, log: old });
     }
 
-    fn delete_replaced_logs(&mut self, cx: &mut Ctx, replaced: VecDeque<(u64, PartitionId, LogId)>) {
-        for (_, _, log) in replaced {
+    /// Deletes replaced logs, with their high watermarks.
+    fn delete_replaced_logs(&mut self, cx: &mut Ctx, replaced: VecDeque<ReplacedLog>) {
+        for ReplacedLog { log, .. } in replaced {
             self.checkpoint.remove(log);
             self.prepare_log_deletion(cx, log);
             cx.write(StorageOp::DeleteLog { log });
         }
     }
 
+    /// Ends the move of a replica, if there is one, and deletes its future log.
     fn cancel_move(&mut self, cx: &mut Ctx, id: PartitionId) {
         if let Some(future) = self.moves.futures.remove(&id) {
             self.delete_future_log(cx, future.log);
@@ -386,6 +445,7 @@ impl ReplicaManager {
         }
     }
 
+    /// Deletes a future log before its mark: without the mark, a start would take it for the current log.
     fn delete_future_log(&mut self, cx: &mut Ctx, log: LogId) {
         self.prepare_log_deletion(cx, log);
         cx.write(StorageOp::DeleteLog { log });
@@ -397,6 +457,7 @@ impl ReplicaManager {
         self.schedule_moves(cx, PAUSE_MS);
     }
 
+    /// Sets the timer for the next step, unless nothing moves or it is set already.
     fn schedule_moves(&mut self, cx: &Ctx, pause_ms: u64) {
         if !self.moves.futures.is_empty() && !std::mem::replace(&mut self.moves.is_scheduled, true) {
             self.timers.set(cx.now.plus_millis(pause_ms), ReplicaManagerTimer::Moves);

@@ -4,6 +4,7 @@
 //! The leader epoch never decreases. Decisions are in `leader.rs` and `isr.rs` for leaders, and in `follower.rs` for
 //! followers.
 
+use super::NO_LEADER_EPOCH;
 use super::leader::PartitionLeaderState;
 use super::session::PartitionChangeSubscriber;
 use crate::log::{CleaningPriority, PartitionLog};
@@ -14,10 +15,12 @@ use kafkarium_protocol::topic_names::is_internal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// The guard of a producer whose transaction is being verified (`verification.rs`).
 #[derive(Debug, Clone, Copy)]
 pub(super) struct VerificationStateEntry {
     /// The epoch that the producer writes in.
     pub(super) epoch: i16,
+    /// Identifies the guard among those of its replica.
     pub(super) number: u64,
     /// The round of the last request.
     pub(super) round: u64,
@@ -27,12 +30,14 @@ pub(super) struct VerificationStateEntry {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct VerificationGuards {
     pub(super) open: BTreeMap<i64, VerificationStateEntry>,
+    /// The number of the latest guard.
     pub(super) last: u64,
     /// Rises each time that old guards are removed.
     pub(super) round: u64,
 }
 
 impl VerificationGuards {
+    /// Whether the guard with this number is still the producer's, in this epoch.
     pub(super) fn has_guard(&self, producer_id: i64, epoch: i16, number: u64) -> bool {
         self.open.get(&producer_id).is_some_and(|open| (open.epoch, open.number) == (epoch, number))
     }
@@ -48,13 +53,21 @@ impl VerificationGuards {
     }
 }
 
+/// When the oldest records of a log expire.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct RetentionDeadline {
+    /// Whether the topic has a retention of its own, which is checked in a separate round.
+    pub(super) is_own: bool,
+    /// In milliseconds of wall time.
+    pub(super) due_ms: i64,
+}
+
 /// When a log is next due for retention and for compaction.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct LogCleanupDeadlines {
     /// Something has changed, and the others may be outdated.
     pub(super) is_touched: bool,
-    /// Whether its topic has a retention of its own, and when old records expire, in milliseconds of wall time.
-    pub(super) retention: Option<(bool, i64)>,
+    pub(super) retention: Option<RetentionDeadline>,
     /// How much it is worth cleaning.
     pub(super) cleaning: Option<CleaningPriority>,
     /// When that may change, in milliseconds of wall time.
@@ -101,7 +114,8 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    /// A replica that does nothing yet.
+    /// A replica without a role. The high watermark is moved into the log's range, because its checkpoint is written
+    /// apart from the log.
     pub(crate) fn new(log: PartitionLog, topic: Arc<str>, config: Arc<TopicConfig>, high_watermark: i64) -> Replica {
         let high_watermark = high_watermark.max(log.start_offset()).min(log.end_offset());
         Replica {
@@ -111,7 +125,7 @@ impl Replica {
             config,
             role: ReplicaRoleState::Idle,
             leader: None,
-            leader_epoch: -1,
+            leader_epoch: NO_LEADER_EPOCH,
             partition_epoch: -1,
             high_watermark,
             readers: BTreeSet::new(),
@@ -129,7 +143,7 @@ impl Replica {
         }
     }
 
-    /// The same, to change it.
+    /// Its state as the leader, to change it.
     pub(crate) fn as_leader_mut(&mut self) -> Option<&mut PartitionLeaderState> {
         match &mut self.role {
             ReplicaRoleState::Leader(leader) => Some(leader),

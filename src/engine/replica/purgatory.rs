@@ -43,11 +43,19 @@ pub(crate) enum PurgatoryCondition {
     Deleted,
 }
 
+/// Where a partition is in a response.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct ResponseIndex {
+    /// The index of its topic.
+    pub topic: usize,
+    /// Its index within that topic.
+    pub partition: usize,
+}
+
 /// One partition of a parked request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ParkedRequestPartition {
-    /// Its topic index and partition index in the response.
-    pub at: (usize, usize),
+    pub at: ResponseIndex,
     pub partition: PartitionId,
     /// The offset it waits for.
     pub offset: i64,
@@ -55,22 +63,32 @@ pub(crate) struct ParkedRequestPartition {
     pub is_done: bool,
 }
 
+/// The client that waits for a response.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct WaitingClient {
+    token: RequestToken,
+    connection: ConnectionId,
+}
+
 /// A request that waits.
 #[derive(Debug, Clone)]
 pub(crate) struct PurgatoryRequest {
     /// The client's request; `None` for a marker.
-    client: Option<(RequestToken, ConnectionId)>,
+    client: Option<WaitingClient>,
     deadline: Option<Instant>,
     pending: DelayedOperationResponse,
     partitions: Vec<ParkedRequestPartition>,
+    /// How many of its partitions are not done.
     waiting: usize,
 }
 
 /// All requests that wait.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Purgatory {
+    /// The requests by id.
     parked: BTreeMap<u64, PurgatoryRequest>,
     by_connection: BTreeSet<(ConnectionId, u64)>,
+    /// The id of the latest request.
     last: u64,
 }
 
@@ -80,6 +98,7 @@ impl Purgatory {
         self.parked.len()
     }
 
+    /// The ids of the requests of a connection.
     pub(crate) fn request_ids_for(&self, connection: ConnectionId) -> Vec<u64> {
         self.by_connection.range((connection, 0)..=(connection, u64::MAX)).map(|(_, parked)| *parked).collect()
     }
@@ -89,14 +108,14 @@ impl Purgatory {
         if let Some(parked) = self.parked.get_mut(&wait.parked)
             && let DelayedOperationResponse::DeleteRecords(response) = &mut parked.pending
         {
-            let (topic, partition) = parked.partitions[wait.index].at;
-            response.topics[topic].partitions[partition].low_watermark = low_watermark;
+            let at = parked.partitions[wait.index].at;
+            response.topics[at.topic].partitions[at.partition].low_watermark = low_watermark;
         }
     }
 
     fn remove(&mut self, parked: u64) -> Option<PurgatoryRequest> {
         let taken = self.parked.remove(&parked)?;
-        if let Some((_, connection)) = taken.client {
+        if let Some(WaitingClient { connection, .. }) = taken.client {
             self.by_connection.remove(&(connection, parked));
         }
         Some(taken)
@@ -104,6 +123,7 @@ impl Purgatory {
 }
 
 impl PartitionLeaderState {
+    /// The requests that wait for a condition, in the order of their offsets.
     fn waiters_mut(&mut self, wait_for: PurgatoryCondition) -> &mut BTreeSet<PartitionOffsetWaiter> {
         match wait_for {
             PurgatoryCondition::Replicated => &mut self.waits_replicated,
@@ -114,7 +134,8 @@ impl PartitionLeaderState {
 }
 
 impl ReplicaManager {
-    /// Parks a request until each of its partitions is done. Without partitions, it responds at once.
+    /// Parks a request until each of its partitions is done, and returns its id. Without partitions, it responds at
+    /// once and returns `None`.
     pub(crate) fn park_client_request(
         &mut self,
         cx: &mut Ctx,
@@ -124,14 +145,15 @@ impl ReplicaManager {
         pending: DelayedOperationResponse,
         partitions: Vec<ParkedRequestPartition>,
     ) -> Option<u64> {
-        self.park_request(cx, Some((token, connection)), deadline, pending, partitions)
+        self.park_request(cx, Some(WaitingClient { token, connection }), deadline, pending, partitions)
     }
 
-    /// The same, with or without a client.
+    /// Parks a client's request, or a marker without a client, as [`ReplicaManager::park_client_request`] does. This
+    /// broker has to lead all of the partitions.
     pub(crate) fn park_request(
         &mut self,
         cx: &mut Ctx,
-        client: Option<(RequestToken, ConnectionId)>,
+        client: Option<WaitingClient>,
         deadline: Option<Instant>,
         pending: DelayedOperationResponse,
         partitions: Vec<ParkedRequestPartition>,
@@ -140,6 +162,7 @@ impl ReplicaManager {
             self.send_pending_response(cx, client, pending);
             return None;
         }
+
         self.purgatory.last += 1;
         let parked = self.purgatory.last;
         for (index, entry) in partitions.iter().enumerate() {
@@ -147,18 +170,21 @@ impl ReplicaManager {
             let leader = replica.as_leader_mut().expect("a request waits for leaders");
             leader.waiters_mut(entry.wait_for).insert(PartitionOffsetWaiter { offset: entry.offset, parked, index });
         }
+
         if let Some(at) = deadline {
             self.timers.set(at, ReplicaManagerTimer::Parked(parked));
         }
+
         let waiting = partitions.len();
-        if let Some((_, connection)) = client {
+        if let Some(WaitingClient { connection, .. }) = client {
             self.purgatory.by_connection.insert((connection, parked));
         }
         self.purgatory.parked.insert(parked, PurgatoryRequest { client, deadline, pending, partitions, waiting });
         Some(parked)
     }
 
-    /// One partition of a parked request is done; its wait was removed from the leader's.
+    /// One partition of a parked request is done: sets its result, and responds if it was the last. The caller has
+    /// removed `wait` from the leader's waiters.
     pub(crate) fn complete_partition_wait(
         &mut self,
         cx: &mut Ctx,
@@ -170,9 +196,11 @@ impl ReplicaManager {
         let Some(parked) = self.purgatory.parked.get_mut(&wait.parked) else { return };
         let entry = &mut parked.partitions[wait.index];
         assert!(entry.partition == id && !entry.is_done, "a place is finished once, by its own partition");
+
         entry.is_done = true;
         let at = entry.at;
         set_partition_error(&mut parked.pending, at, error, env.image, id);
+
         parked.waiting -= 1;
         if parked.waiting == 0 {
             let done = self.purgatory.remove(wait.parked).expect("just seen");
@@ -184,6 +212,7 @@ impl ReplicaManager {
     pub(super) fn expire_parked_request(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, parked: u64) {
         let Some(mut expired) = self.purgatory.remove(parked) else { return };
         self.remove_request_waits(parked, &expired);
+
         for entry in expired.partitions.iter().filter(|entry| !entry.is_done) {
             set_partition_error(&mut expired.pending, entry.at, ErrorCode::RequestTimedOut, env.image, entry.partition);
         }
@@ -214,19 +243,18 @@ impl ReplicaManager {
         }
     }
 
+    /// Removes a request from the waiters of its partitions that are not done.
     fn remove_request_waits(&mut self, parked: u64, request: &PurgatoryRequest) {
         for (index, entry) in request.partitions.iter().enumerate().filter(|(_, entry)| !entry.is_done) {
             let leader = self.partitions.get_mut(&entry.partition).and_then(|replica| replica.as_leader_mut());
             if let Some(leader) = leader {
-                leader.waiters_mut(entry.wait_for).remove(&PartitionOffsetWaiter {
-                    offset: entry.offset,
-                    parked,
-                    index,
-                });
+                let wait = PartitionOffsetWaiter { offset: entry.offset, parked, index };
+                leader.waiters_mut(entry.wait_for).remove(&wait);
             }
         }
     }
 
+    /// Responds to a request that was removed from the purgatory, and cancels its timer.
     fn complete_parked_request(&mut self, cx: &mut Ctx, parked: u64, done: PurgatoryRequest) {
         if let Some(at) = done.deadline {
             self.timers.cancel(at, ReplicaManagerTimer::Parked(parked));
@@ -234,20 +262,23 @@ impl ReplicaManager {
         self.send_pending_response(cx, done.client, done.pending);
     }
 
+    /// Sends a response to its client. The result of a marker waits for [`ReplicaManager::take_marker_results`] instead.
     fn send_pending_response(
         &mut self,
         cx: &mut Ctx,
-        client: Option<(RequestToken, ConnectionId)>,
+        client: Option<WaitingClient>,
         pending: DelayedOperationResponse,
     ) {
         let response = match pending {
             DelayedOperationResponse::Produce(response) => Response::Produce(response),
             DelayedOperationResponse::DeleteRecords(response) => Response::DeleteRecords(response),
-            DelayedOperationResponse::Marker { target: entry, error } => {
-                return self.marker_results.push((entry, error));
+            DelayedOperationResponse::Marker { target, error } => {
+                self.marker_results.push((target, error));
+                return;
             }
         };
-        let (token, _) = client.expect("a client waits for a response");
+
+        let token = client.expect("a client waits for a response").token;
         cx.push_effect(Effect::Respond { token, response });
     }
 }
@@ -255,15 +286,17 @@ impl ReplicaManager {
 /// Writes an error (or none) into a parked response, with the leader if the client would have to ask for it.
 pub(crate) fn set_partition_error(
     pending: &mut DelayedOperationResponse,
-    at: (usize, usize),
+    at: ResponseIndex,
     error: ErrorCode,
     image: &MetadataImage,
     id: PartitionId,
 ) {
     match pending {
         DelayedOperationResponse::Produce(response) => {
-            let partition = &mut response.responses[at.0].partition_responses[at.1];
+            let partition = &mut response.responses[at.topic].partition_responses[at.partition];
             partition.error_code = error.code();
+
+            // The next leader may not have the records, so their offsets are withdrawn.
             if matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
                 partition.base_offset = -1;
                 partition.log_append_time_ms = -1;
@@ -276,9 +309,10 @@ pub(crate) fn set_partition_error(
         }
         DelayedOperationResponse::Marker { error: result, .. } => *result = error,
         DelayedOperationResponse::DeleteRecords(response) => {
-            response.topics[at.0].partitions[at.1].error_code = error.code();
+            let partition = &mut response.topics[at.topic].partitions[at.partition];
+            partition.error_code = error.code();
             if !error.is_none() {
-                response.topics[at.0].partitions[at.1].low_watermark = -1;
+                partition.low_watermark = -1;
             }
         }
     }
@@ -297,6 +331,7 @@ fn add_node_endpoint(response: &mut ProduceResponse, image: &MetadataImage, hint
     if response.node_endpoints.iter().any(|endpoint| endpoint.node_id.0 == leader.0) {
         return;
     }
+
     response.node_endpoints.push(
         NodeEndpoint::default()
             .with_node_id(WireBroker(leader.0))

@@ -50,11 +50,13 @@ impl RetriableBatchRejections {
         (follows && now < entry.until).then_some(entry.code)
     }
 
-    /// A batch was refused with a retriable error.
+    /// Remembers a batch that was refused with a retriable error, unless an earlier one of its producer is remembered.
     pub(crate) fn record(&mut self, now: Instant, id: PartitionId, header: &BatchHeader, code: ErrorCode) {
         if !header.has_producer_id() || self.earlier_error(now, id, header).is_some() {
             return;
         }
+
+        // At the limit, expired entries make space. If none has expired, the batch is not remembered.
         if self.batches.len() >= REMEMBERED_MAX {
             self.batches.retain(|_, entry| now < entry.until);
         }

@@ -34,37 +34,37 @@ impl LocalReplicaMap {
         self.replicas.get(id)
     }
 
-    /// The same, to change it.
+    /// A partition's replica, to change it.
     pub(crate) fn get_mut(&mut self, id: &PartitionId) -> Option<&mut Replica> {
         self.count_accesses(1);
         self.replicas.get_mut(id)
     }
 
-    /// Whether there is one.
+    /// Whether a partition has a replica here.
     pub(crate) fn contains_key(&self, id: &PartitionId) -> bool {
         self.count_accesses(1);
         self.replicas.contains_key(id)
     }
 
-    /// Puts a replica in.
+    /// Adds a partition's replica.
     pub(crate) fn insert(&mut self, id: PartitionId, replica: Replica) {
         self.count_accesses(1);
         self.replicas.insert(id, replica);
     }
 
-    /// Takes one out.
+    /// Removes a partition's replica.
     pub(crate) fn remove(&mut self, id: &PartitionId) -> Option<Replica> {
         self.count_accesses(1);
         self.replicas.remove(id)
     }
 
-    /// All of them. Frequent operations must not use this.
+    /// All replicas. Frequent operations must not use this.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&PartitionId, &Replica)> {
         self.count_accesses(self.replicas.len());
         self.replicas.iter()
     }
 
-    /// The same, to change them.
+    /// All replicas, to change them. Frequent operations must not use this.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&PartitionId, &mut Replica)> {
         self.count_accesses(self.replicas.len());
         self.replicas.iter_mut()

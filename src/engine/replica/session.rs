@@ -22,13 +22,36 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use uuid::Uuid;
 
+/// The session id of a fetch without a session.
+pub(crate) const NO_SESSION_ID: i32 = 0;
+/// The session epoch of a request that opens a session.
+pub(super) const INITIAL_SESSION_EPOCH: i32 = 0;
+/// The session epoch of a request that closes its session, or wants none.
+const FINAL_SESSION_EPOCH: i32 = -1;
+/// The first version of Fetch with topic ids.
+pub(crate) const FETCH_TOPIC_IDS_VERSION: i16 = 13;
 /// A session that was used within this time is not given up for another (`MIN_INCREMENTAL_FETCH_SESSION_EVICTION_MS`).
 const MIN_EVICTION_AGE_MS: u64 = 120_000;
+
+/// The session epoch after this one. It wraps around to 1, because 0 would open a new session.
+pub(super) fn next_session_epoch(epoch: i32) -> i32 {
+    epoch.checked_add(1).unwrap_or(1)
+}
+
+/// A positive id for a new session.
+pub(super) fn random_session_id(rng: &mut Prng) -> i32 {
+    i32::try_from(rng.next_between(1, 0x7FFF_FFFF)).expect("31 bits")
+}
+
+/// Whether a request names all of its partitions. Otherwise it continues a session, and has only changes.
+fn is_full_fetch(request: &FetchRequest) -> bool {
+    matches!(request.session_epoch, INITIAL_SESSION_EPOCH | FINAL_SESSION_EPOCH)
+}
 
 /// What is notified when a partition changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PartitionChangeSubscriber {
-    /// A slot of a session.
+    /// A slot of a session: the session's id, and the slot's index.
     Session(i32, u32),
     /// A fetch without a session, while it waits.
     Parked(u64),
@@ -75,6 +98,7 @@ impl CachedFetchPartition {
         }
     }
 
+    /// Takes the position and the limit from a request.
     fn update(&mut self, requested: &FetchPartition) {
         self.current_leader_epoch = requested.current_leader_epoch;
         self.last_fetched_epoch = requested.last_fetched_epoch;
@@ -86,7 +110,9 @@ impl CachedFetchPartition {
 /// The partitions that a client fetches together.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FetchPartitionSet {
+    /// A partition keeps its index while it is fetched, because replicas know their readers by it.
     slots: Vec<Option<CachedFetchPartition>>,
+    /// The indexes of the empty slots.
     free: Vec<u32>,
     /// The slots whose partition may have changed.
     pub dirty: BTreeSet<u32>,
@@ -95,6 +121,7 @@ pub(crate) struct FetchPartitionSet {
 }
 
 impl FetchPartitionSet {
+    /// The partition in a slot; `None` if the slot is empty.
     pub(crate) fn slot(&self, index: u32) -> Option<&CachedFetchPartition> {
         self.slots.get(usize::try_from(index).ok()?)?.as_ref()
     }
@@ -121,6 +148,7 @@ impl FetchPartitionSet {
         self.dirty.range(self.next_slot..).chain(self.dirty.range(..self.next_slot)).copied().collect()
     }
 
+    /// Adds a partition, marked as dirty. Returns the index of its slot.
     fn add(&mut self, slot: CachedFetchPartition) -> u32 {
         let index = self.free.pop().unwrap_or_else(|| {
             self.slots.push(None);
@@ -131,6 +159,7 @@ impl FetchPartitionSet {
         index
     }
 
+    /// Empties a slot, and returns its partition.
     fn remove(&mut self, index: u32) -> Option<CachedFetchPartition> {
         let slot = self.slots.get_mut(usize::try_from(index).ok()?)?.take()?;
         self.free.push(index);
@@ -146,9 +175,9 @@ impl FetchPartitionSet {
         for topic in &request.topics {
             for requested in &topic.partitions {
                 let key = (topic.topic.as_str(), topic.topic_id, requested.partition);
-                let new =
+                let add_slot =
                     || set.add(CachedFetchPartition::new(topic.topic.clone(), topic.topic_id, requested.partition));
-                let index = *indexes.entry(key).or_insert_with(new);
+                let index = *indexes.entry(key).or_insert_with(add_slot);
                 set.slot_mut(index).expect("just made").update(requested);
             }
         }
@@ -156,8 +185,13 @@ impl FetchPartitionSet {
     }
 }
 
-/// The key of a slot in a session.
-type FetchPartitionKey = (TopicName, Uuid, i32);
+/// The key of a slot in a session. A client fills in either the topic's name or its id.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct FetchPartitionKey {
+    topic_name: TopicName,
+    topic_id: Uuid,
+    partition: i32,
+}
 
 /// A client's session.
 #[derive(Debug, Clone)]
@@ -167,9 +201,11 @@ pub(crate) struct FetchSession {
     /// The ACLs at its last request. A change of ACLs moves them to another address (`Arc::make_mut`).
     acls: Weak<SecurityImage>,
     next_epoch: i32,
+    /// Whether its requests name topics by id. That cannot change within a session.
     uses_ids: bool,
     last_used: Instant,
     by_key: BTreeMap<FetchPartitionKey, u32>,
+    /// The id of its waiting fetch.
     parked: Option<u64>,
     /// The partitions.
     pub set: FetchPartitionSet,
@@ -195,7 +231,11 @@ impl FetchSession {
             // The name is copied: a slice of the request would keep all of it in memory as long as the session lives.
             let name = TopicName(kafka_protocol::protocol::StrBytes::from_string(topic.topic.to_string()));
             for requested in &topic.partitions {
-                let key = (name.clone(), topic.topic_id, requested.partition);
+                let key = FetchPartitionKey {
+                    topic_name: name.clone(),
+                    topic_id: topic.topic_id,
+                    partition: requested.partition,
+                };
                 let index = *self.by_key.entry(key).or_insert_with(|| {
                     self.set.add(CachedFetchPartition::new(name.clone(), topic.topic_id, requested.partition))
                 });
@@ -203,10 +243,15 @@ impl FetchSession {
                 self.set.dirty.insert(index);
             }
         }
+
         let mut removed = Vec::new();
         for topic in &request.forgotten_topics_data {
             for partition in &topic.partitions {
-                let key = (topic.topic.clone(), topic.topic_id, *partition);
+                let key = FetchPartitionKey {
+                    topic_name: topic.topic.clone(),
+                    topic_id: topic.topic_id,
+                    partition: *partition,
+                };
                 if let Some(index) = self.by_key.remove(&key) {
                     removed.extend(self.set.remove(index).map(|slot| (index, slot)));
                 }
@@ -259,6 +304,13 @@ pub(crate) struct ParkedClientFetch {
     pub deadline: Instant,
 }
 
+/// A session that was added.
+struct AddedSession {
+    id: i32,
+    /// The slots of the session that was evicted for it. Replicas still have them as readers.
+    evicted_watchers: Vec<PartitionChangeSubscriber>,
+}
+
 /// All sessions, and all fetches that wait.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct BrokerFetchSessionManager {
@@ -266,6 +318,7 @@ pub(crate) struct BrokerFetchSessionManager {
     by_last_use: BTreeSet<(Instant, i32)>,
     parked: BTreeMap<u64, ParkedClientFetch>,
     by_connection: BTreeSet<(ConnectionId, u64)>,
+    /// The waiting fetches that are read again at the end of this step.
     touched: BTreeSet<u64>,
     last_parked: u64,
 }
@@ -290,29 +343,31 @@ impl BrokerFetchSessionManager {
         &mut self,
         rng: &mut Prng,
         now: Instant,
-        slots: usize,
+        max_sessions: usize,
         session: FetchSession,
-    ) -> Option<(i32, Vec<PartitionChangeSubscriber>)> {
-        let mut removed = Vec::new();
-        if self.sessions.len() >= slots {
+    ) -> Option<AddedSession> {
+        let mut evicted_watchers = Vec::new();
+        if self.sessions.len() >= max_sessions {
             let &(last_used, oldest) = self.by_last_use.first()?;
             if last_used.plus_millis(MIN_EVICTION_AGE_MS) > now {
                 return None;
             }
-            removed = self.session_watchers(oldest);
+            evicted_watchers = self.session_watchers(oldest);
             self.remove_session(oldest);
         }
+
         let id = loop {
-            let id = i32::try_from(rng.next_between(1, 0x7FFF_FFFF)).expect("31 bits");
+            let id = random_session_id(rng);
             if !self.sessions.contains_key(&id) {
                 break id;
             }
         };
         self.by_last_use.insert((session.last_used, id));
         self.sessions.insert(id, session);
-        Some((id, removed))
+        Some(AddedSession { id, evicted_watchers })
     }
 
+    /// The slots of a session, as replicas have them among their readers.
     fn session_watchers(&self, id: i32) -> Vec<PartitionChangeSubscriber> {
         let slots = self.sessions.get(&id).map(|session| session.set.slot_indexes()).unwrap_or_default();
         slots.into_iter().map(|slot| PartitionChangeSubscriber::Session(id, slot)).collect()
@@ -324,6 +379,7 @@ impl BrokerFetchSessionManager {
         Some(session)
     }
 
+    /// Records a use of a session, which delays its eviction.
     fn mark_used(&mut self, id: i32, now: Instant) {
         if let Some(session) = self.sessions.get_mut(&id) {
             self.by_last_use.remove(&(session.last_used, id));
@@ -346,35 +402,41 @@ impl ReplicaManager {
         client: Option<&Arc<ClientPrincipalAndHost>>,
         request: &FetchRequest,
     ) -> Result<FetchContext, ErrorCode> {
-        // Other epochs continue a session.
-        let is_full = matches!(request.session_epoch, 0 | -1);
-        if !is_full {
+        if !is_full_fetch(request) {
             return self.continue_fetch_session(cx, env, version, client, request);
         }
+
+        // A full fetch ends the session that it names, and may open a new one.
         self.close_own_session(request.session_id, client);
-        if request.session_epoch < 0 || request.topics.iter().all(|topic| topic.partitions.is_empty()) {
+        if request.session_epoch == FINAL_SESSION_EPOCH
+            || request.topics.iter().all(|topic| topic.partitions.is_empty())
+        {
             return Ok(FetchContext::Request(FetchPartitionSet::from_request(request)));
         }
+
         let mut session = FetchSession {
             owner: client.cloned(),
             acls: Arc::downgrade(&env.image.access),
-            next_epoch: 1,
-            uses_ids: version >= 13,
+            next_epoch: next_session_epoch(INITIAL_SESSION_EPOCH),
+            uses_ids: version >= FETCH_TOPIC_IDS_VERSION,
             last_used: cx.now,
             by_key: BTreeMap::new(),
             parked: None,
             set: FetchPartitionSet::default(),
         };
         session.update(request);
+
         match self.client_fetches.try_add_session(cx.rng, cx.now, env.config.fetch_session_slots, session) {
-            Some((id, removed)) => {
-                self.remove_watchers(&removed);
+            Some(AddedSession { id, evicted_watchers }) => {
+                self.remove_watchers(&evicted_watchers);
                 Ok(FetchContext::Session { id, is_full: true })
             }
+            // All sessions are in use, so the client fetches without one.
             None => Ok(FetchContext::Request(FetchPartitionSet::from_request(request))),
         }
     }
 
+    /// Applies an incremental fetch to its session. The errors are those of [`ReplicaManager::new_fetch_context`].
     fn continue_fetch_session(
         &mut self,
         cx: &mut Ctx,
@@ -389,23 +451,29 @@ impl ReplicaManager {
         if session.next_epoch != request.session_epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
-        if session.uses_ids != (version >= 13) {
+        if session.uses_ids != (version >= FETCH_TOPIC_IDS_VERSION) {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
+
+        // A session has one waiting request. An earlier one is answered before the partitions change.
         if let Some(earlier) = session.parked.take() {
             self.finish_client_fetch(cx, env, earlier);
         }
+
         let session = self.client_fetches.session_mut(id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        session.next_epoch = session.next_epoch.checked_add(1).unwrap_or(1);
+        session.next_epoch = next_session_epoch(session.next_epoch);
         if client.is_some() {
             session.mark_dirty_if_acls_changed(&env.image.access);
         }
+
         for (slot, removed) in session.update(request) {
             if let Some(replica) = removed.watched.and_then(|watched| self.partitions.get_mut(&watched)) {
                 replica.readers.remove(&PartitionChangeSubscriber::Session(id, slot));
             }
         }
         self.client_fetches.mark_used(id, cx.now);
+
+        // A session ends with its last partition.
         if self.client_fetches.session_mut(id).is_some_and(|session| session.set.is_empty()) {
             self.close_client_session(id);
             return Ok(FetchContext::Request(FetchPartitionSet::default()));
@@ -417,17 +485,22 @@ impl ReplicaManager {
     pub(crate) fn fetch_reads_topic(&self, request: &FetchRequest, matches: impl Fn(&str, Uuid) -> bool) -> bool {
         let names_topic =
             request.topics.iter().any(|topic| !topic.partitions.is_empty() && matches(&topic.topic, topic.topic_id));
-        if matches!(request.session_epoch, 0 | -1) {
+        if is_full_fetch(request) {
             return names_topic;
         }
-        let is_forgotten = |(name, id, partition): &FetchPartitionKey| {
-            let mut topics = request.forgotten_topics_data.iter();
-            topics.any(|topic| topic.topic == *name && topic.topic_id == *id && topic.partitions.contains(partition))
+
+        let is_forgotten = |key: &FetchPartitionKey| {
+            request.forgotten_topics_data.iter().any(|topic| {
+                topic.topic == key.topic_name
+                    && topic.topic_id == key.topic_id
+                    && topic.partitions.contains(&key.partition)
+            })
         };
-        let session = self.client_fetches.sessions.get(&request.session_id);
-        session.filter(|session| session.next_epoch == request.session_epoch).is_some_and(|session| {
-            names_topic || session.by_key.keys().any(|key| matches(&key.0, key.1) && !is_forgotten(key))
-        })
+        let stays_and_matches = |key: &FetchPartitionKey| matches(&key.topic_name, key.topic_id) && !is_forgotten(key);
+
+        // A request for an unknown session, or with a wrong epoch, reads nothing.
+        let Some(session) = self.client_fetches.sessions.get(&request.session_id) else { return false };
+        session.next_epoch == request.session_epoch && (names_topic || session.by_key.keys().any(stays_and_matches))
     }
 
     /// Responds to the waiting fetches that read a topic which matches by name and id.
@@ -440,11 +513,13 @@ impl ReplicaManager {
         let has_topic =
             |set: &FetchPartitionSet| set.slots.iter().flatten().any(|slot| matches(&slot.topic_name, slot.topic_id));
         let BrokerFetchSessionManager { parked, sessions, .. } = &self.client_fetches;
-        let expired = parked.iter().filter(|(_, fetch)| match &fetch.source {
+        let reads_topic = |fetch: &ParkedClientFetch| match &fetch.source {
             FetchContext::Request(set) => has_topic(set),
             FetchContext::Session { id, .. } => sessions.get(id).is_some_and(|session| has_topic(&session.set)),
-        });
-        for parked in expired.map(|(parked, _)| *parked).collect::<Vec<_>>() {
+        };
+        let expired: Vec<u64> = parked.iter().filter(|(_, fetch)| reads_topic(fetch)).map(|(id, _)| *id).collect();
+
+        for parked in expired {
             self.finish_client_fetch(cx, env, parked);
         }
     }
@@ -456,12 +531,14 @@ impl ReplicaManager {
         }
     }
 
+    /// Removes a session, and its slots from the readers of their replicas.
     fn close_client_session(&mut self, id: i32) {
         let watchers = self.client_fetches.session_watchers(id);
         self.unwatch_session(&watchers, id);
         self.client_fetches.remove_session(id);
     }
 
+    /// Removes the slots of a session that still exists from the readers of their replicas.
     fn unwatch_session(&mut self, readers: &[PartitionChangeSubscriber], id: i32) {
         let Some(session) = self.client_fetches.sessions.get(&id) else { return };
         for reader in readers {
@@ -510,12 +587,15 @@ impl ReplicaManager {
         let parked = self.client_fetches.last_parked;
         self.timers.set(fetch.deadline, ReplicaManagerTimer::ClientFetch(parked));
         self.client_fetches.by_connection.insert((fetch.connection, parked));
+
         match &fetch.source {
             FetchContext::Session { id, .. } => {
                 let session = self.client_fetches.session_mut(*id).expect("the session was just checked");
                 session.parked = Some(parked);
             }
             FetchContext::Request(set) => {
+                // The slots of a session stay readers between requests. A fetch without one is a reader only while it
+                // waits.
                 for slot in set.slot_indexes() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
@@ -524,13 +604,16 @@ impl ReplicaManager {
                 }
             }
         }
+
         self.client_fetches.parked.insert(parked, fetch);
     }
 
+    /// Ends the wait of a fetch without a response: undoes [`ReplicaManager::park_fetch`].
     fn take_parked_fetch(&mut self, parked: u64) -> Option<ParkedClientFetch> {
         let fetch = self.client_fetches.parked.remove(&parked)?;
         self.timers.cancel(fetch.deadline, ReplicaManagerTimer::ClientFetch(parked));
         self.client_fetches.by_connection.remove(&(fetch.connection, parked));
+
         match &fetch.source {
             FetchContext::Session { id, .. } => {
                 if let Some(session) = self.client_fetches.session_mut(*id) {
@@ -553,7 +636,8 @@ impl ReplicaManager {
     pub(super) fn complete_ready_client_fetches(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext) {
         while let Some(parked) = self.client_fetches.touched.pop_first() {
             if let Some(fetch) = self.take_parked_fetch(parked) {
-                self.try_complete_fetch(cx, env, fetch, false);
+                let is_expired = false;
+                self.try_complete_fetch(cx, env, fetch, is_expired);
             }
         }
     }
@@ -563,13 +647,15 @@ impl ReplicaManager {
         self.finish_client_fetch(cx, env, parked);
     }
 
+    /// Responds to a waiting fetch now, however few records there are.
     fn finish_client_fetch(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, parked: u64) {
         if let Some(fetch) = self.take_parked_fetch(parked) {
-            self.try_complete_fetch(cx, env, fetch, true);
+            let is_expired = true;
+            self.try_complete_fetch(cx, env, fetch, is_expired);
         }
     }
 
-    /// A client has disconnected.
+    /// Drops the waiting fetches of a client that has disconnected.
     pub(super) fn cancel_connection_fetches(&mut self, connection: ConnectionId) {
         let range = (connection, 0)..=(connection, u64::MAX);
         let parked: Vec<u64> = self.client_fetches.by_connection.range(range).map(|(_, parked)| *parked).collect();

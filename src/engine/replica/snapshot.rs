@@ -33,6 +33,7 @@ impl ReplicaManager {
     pub(crate) fn log_outline(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<ReplicaLogOutline> {
         let replica = self.partitions.get(&range.partition)?;
         let log = &replica.log;
+
         let mut batches = Vec::new();
         let mut bytes = 0;
         let from = range.from.max(log.start_offset());
@@ -51,13 +52,16 @@ impl ReplicaManager {
             // The next fetch finds the error, and handles it.
             batches.clear();
         }
-        let epochs: Vec<(i32, i64)> = log.epochs().collect();
+
+        // Producers with an open transaction come first, and then those that wrote last, so the limit drops the others.
         let mut producers: Vec<ProducerStateDetail> = log.producer_details().collect();
         let producer_count = producers.len();
         producers.sort_by_key(|producer| {
             (producer.summary.transaction_start_offset().is_none(), Reverse(producer.last_offset))
         });
         producers.truncate(DETAIL_PRODUCERS_MAX);
+
+        let epochs: Vec<(i32, i64)> = log.epochs().collect();
         Some(ReplicaLogOutline {
             partition: range.partition,
             last_stable_offset: log.last_stable_offset(replica.high_watermark),
@@ -69,7 +73,7 @@ impl ReplicaManager {
         })
     }
 
-    /// The log of a partition, if this broker leads it.
+    /// The offset below which retention or compaction may have removed records of a partition, if this broker leads it.
     pub(crate) fn leader_cleanup_progress(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
         let replica = self.partitions.get(&id)?;
         replica.as_leader()?;
@@ -78,6 +82,7 @@ impl ReplicaManager {
         Some(LeaderLogCleanupProgress { log: log.id(), leader_epoch: replica.leader_epoch, clean_end })
     }
 
+    /// The state of one replica. A follower without a leader is reported as idle.
     fn replica_snapshot(&self, id: PartitionId) -> Option<ReplicaStateReport> {
         let replica = self.partitions.get(&id)?;
         let role = match (&replica.role, replica.leader) {
@@ -85,6 +90,7 @@ impl ReplicaManager {
             (ReplicaRoleState::Follower, Some(_)) => ReplicaRole::Follower,
             (ReplicaRoleState::Follower, None) | (ReplicaRoleState::Idle, _) => ReplicaRole::Idle,
         };
+
         let leader = replica.as_leader();
         Some(ReplicaStateReport {
             partition: id,
@@ -111,6 +117,7 @@ impl ReplicaManager {
         }
     }
 
+    /// A log start has moved: tracks the write, and notifies readers and the other replicas.
     pub(super) fn on_log_start_moved(&mut self, cx: &Ctx, id: PartitionId) {
         self.track_unpersisted_write(cx, id);
         self.notify_watchers(id);

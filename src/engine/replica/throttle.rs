@@ -18,6 +18,7 @@ pub(super) struct ReplicationThrottle {
 }
 
 impl ReplicationThrottle {
+    /// Extends the pause by the time that these bytes take at a rate, in bytes per second.
     fn charge(&mut self, now: Instant, bytes: usize, rate: u64) {
         let duration_ms = (bytes as u64).saturating_mul(1_000) / rate.max(1);
         self.throttled_until = self.throttled_until.max(now).plus_millis(duration_ms);

@@ -77,11 +77,12 @@ pub(crate) struct ReplicaTimerQueue {
 }
 
 impl ReplicaTimerQueue {
+    /// Sets a timer. The same timer may be set for several times.
     pub(crate) fn set(&mut self, at: Instant, timer: ReplicaManagerTimer) {
         self.set.insert((at, timer));
     }
 
-    /// Removes one.
+    /// Removes the timer that was set for this time.
     pub(crate) fn cancel(&mut self, at: Instant, timer: ReplicaManagerTimer) {
         self.set.remove(&(at, timer));
     }

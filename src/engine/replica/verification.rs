@@ -7,7 +7,7 @@
 //! Guards are not stored: a leader that dies has sent no response yet.
 
 use super::partition::{Replica, VerificationStateEntry};
-use super::{ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
+use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole, resolve_topic_id};
 use crate::controller::record::ConfigResource;
 use crate::txn::metadata::TopicPartition;
 use kafka_protocol::messages::{ProduceRequest, TopicName};
@@ -18,6 +18,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const ENABLE_CONFIG: &str = "transaction.partition.verification.enable";
+/// Older versions of Produce do not know `TRANSACTION_ABORTABLE`.
+const TRANSACTION_ABORTABLE_MIN_VERSION: i16 = 11;
 /// From this version on Produce adds partitions to the transaction.
 pub(crate) const PRODUCE_TXN_V2_VERSION: i16 = 12;
 
@@ -36,16 +38,17 @@ pub(crate) type TxnVerificationResults = BTreeMap<PartitionId, Result<Verificati
 
 /// Whether leaders verify (`transaction.partition.verification.enable`).
 pub(crate) fn is_enabled(env: &ReplicaManagerContext) -> bool {
-    let set = env.image.config_override(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
-    let set = set.or_else(|| env.config.properties.get(ENABLE_CONFIG).cloned());
-    set.is_none_or(|value| !value.eq_ignore_ascii_case("false"))
+    let dynamic = env.image.config_override(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
+    let setting = dynamic.or_else(|| env.config.properties.get(ENABLE_CONFIG).cloned());
+    setting.is_none_or(|value| !value.eq_ignore_ascii_case("false"))
 }
 
 impl Replica {
     /// Starts to verify a producer. Returns the guard with which it may write afterwards.
     pub(crate) fn begin_verification(
         &mut self,
-        (producer_id, epoch): (i64, i16),
+        producer_id: i64,
+        epoch: i16,
         adds_partitions: bool,
     ) -> VerificationGuard {
         let open = self.guards.open.get(&producer_id);
@@ -54,6 +57,8 @@ impl Replica {
             self.guards.last += 1;
             return VerificationGuard { number: self.guards.last, leader_epoch: self.leader_epoch, adds_partitions };
         }
+
+        // Concurrent requests of one producer share a guard, so the second does not invalidate the first.
         let known = open.filter(|open| open.epoch == epoch);
         let number = known.map_or(self.guards.last + 1, |open| open.number);
         self.guards.last = self.guards.last.max(number);
@@ -76,6 +81,7 @@ impl Replica {
         if self.log.has_open_transaction(producer_id, epoch) || self.log.is_duplicate_batch(header) {
             return Ok(());
         }
+
         let guard = guard.ok_or(ErrorCode::InvalidTxnState)?;
         if guard.leader_epoch != self.leader_epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
@@ -83,6 +89,7 @@ impl Replica {
         if !self.guards.has_guard(producer_id, epoch, guard.number) {
             return Err(ErrorCode::InvalidTxnState);
         }
+
         if guard.adds_partitions && header.base_sequence > 0 && !self.log.has_producer(producer_id) {
             return Err(ErrorCode::OutOfOrderSequenceNumber);
         }
@@ -103,22 +110,23 @@ impl ReplicaManager {
     pub(crate) fn check_offsets_verified(
         &mut self,
         id: PartitionId,
-        (producer_id, epoch): (i64, i16),
+        producer: (i64, i16),
         guard: Option<VerificationGuard>,
     ) -> Result<(), ErrorCode> {
+        let (producer_id, epoch) = producer;
         let replica = self.replica_mut(id).ok_or(ErrorCode::NotCoordinator)?;
         if replica.log.has_open_transaction(producer_id, epoch) {
             return Ok(());
         }
+
         let guard = guard.ok_or(ErrorCode::InvalidTxnState)?;
         if guard.leader_epoch != replica.leader_epoch {
             return Err(ErrorCode::NotCoordinator);
         }
-        if replica.guards.has_guard(producer_id, epoch, guard.number) {
-            Ok(())
-        } else {
-            Err(ErrorCode::InvalidTxnState)
+        if !replica.guards.has_guard(producer_id, epoch, guard.number) {
+            return Err(ErrorCode::InvalidTxnState);
         }
+        Ok(())
     }
 
     /// The request to a coordinator that a Produce needs first, if any.
@@ -128,12 +136,13 @@ impl ReplicaManager {
         version: i16,
         request: &ProduceRequest,
     ) -> Option<TxnVerificationRequest> {
-        let id = request.transactional_id.as_ref()?;
+        let transactional_id = request.transactional_id.as_ref()?;
         let adds_partitions = version >= PRODUCE_TXN_V2_VERSION;
         // Requests that add partitions always need it.
         if !adds_partitions && !is_enabled(env) {
             return None;
         }
+
         let mut producer = None;
         let mut partitions = Vec::new();
         let mut refused = Vec::new();
@@ -142,39 +151,52 @@ impl ReplicaManager {
             for data in &topic.partition_data {
                 let partition = PartitionId::new(topic_id.unwrap_or(TopicId(topic.topic_id)), data.index);
                 let Some(header) = first_producer_header(data.records.as_ref()) else { continue };
-                let batch_producer = (header.producer_id, header.producer_epoch);
                 if !header.is_transactional() {
                     continue;
                 }
-                let found =
-                    topic_id.and_then(|_| self.find_serving_replica(env, partition, -1, RequiredReplicaRole::Leader));
+
+                let found = topic_id.and_then(|_| {
+                    self.find_serving_replica(env, partition, NO_LEADER_EPOCH, RequiredReplicaRole::Leader)
+                });
                 if let Err(error) = found {
                     // This broker may become the leader before the response, but has not verified this partition.
                     refused.push((topic.name.clone(), partition, error));
                     continue;
                 }
+
                 let replica = self.replica_mut(partition).expect("just found");
-                if replica.log.has_open_transaction(batch_producer.0, batch_producer.1)
-                    || *producer.get_or_insert(batch_producer) != batch_producer
-                {
+                if replica.log.has_open_transaction(header.producer_id, header.producer_epoch) {
+                    continue;
+                }
+                let batch_producer = (header.producer_id, header.producer_epoch);
+                if *producer.get_or_insert(batch_producer) != batch_producer {
                     // A second producer in one request is refused at its append.
                     continue;
                 }
-                let guard = replica.begin_verification(batch_producer, adds_partitions);
+
+                let guard = replica.begin_verification(header.producer_id, header.producer_epoch, adds_partitions);
                 partitions.push(((Arc::clone(&replica.topic), data.index), partition, guard));
                 self.mark_for_maintenance(partition);
             }
         }
+
         let producer = producer.filter(|_| !partitions.is_empty())?;
-        Some(TxnVerificationRequest { id: Arc::from(id.as_str()), producer, adds_partitions, partitions, refused })
+        Some(TxnVerificationRequest {
+            id: Arc::from(transactional_id.as_str()),
+            producer,
+            adds_partitions,
+            partitions,
+            refused,
+        })
     }
 
     /// Renews the guards before a request is repeated, as in Kafka (`ReplicaManager.handleProduceAppend`): while the coordinator was busy, the marker of the
     /// previous transaction may have ended them. Only the next response counts, so the new guards are as safe as the old ones.
     pub(crate) fn renew_verification_guards(&mut self, request: &mut TxnVerificationRequest) {
+        let (producer_id, epoch) = request.producer;
         for (_, id, guard) in &mut request.partitions {
             if let Some(replica) = self.replica_mut(*id).filter(|replica| replica.is_leader()) {
-                *guard = replica.begin_verification(request.producer, request.adds_partitions);
+                *guard = replica.begin_verification(producer_id, epoch, request.adds_partitions);
                 self.mark_for_maintenance(*id);
             }
         }
@@ -190,15 +212,18 @@ impl ReplicaManager {
         adds_partitions: bool,
     ) -> Option<TxnVerificationRequest> {
         if (!adds_partitions && !is_enabled(env))
-            || self.find_serving_replica(env, id, -1, RequiredReplicaRole::Leader).is_err()
+            || self.find_serving_replica(env, id, NO_LEADER_EPOCH, RequiredReplicaRole::Leader).is_err()
         {
             return None;
         }
+
         let replica = self.replica_mut(id).expect("just found");
-        if replica.log.has_open_transaction(producer.0, producer.1) {
+        let (producer_id, epoch) = producer;
+        if replica.log.has_open_transaction(producer_id, epoch) {
             return None;
         }
-        let guard = replica.begin_verification(producer, adds_partitions);
+
+        let guard = replica.begin_verification(producer_id, epoch, adds_partitions);
         let partitions = vec![((Arc::clone(&replica.topic), id.partition), id, guard)];
         self.mark_for_maintenance(id);
         Some(TxnVerificationRequest {
@@ -211,6 +236,7 @@ impl ReplicaManager {
     }
 }
 
+/// The header of a partition's batch, if it is valid and has a producer id.
 fn first_producer_header(records: Option<&bytes::Bytes>) -> Option<BatchHeader> {
     Batch::parse_single(records?).ok().map(|batch| batch.header).filter(BatchHeader::has_producer_id)
 }
@@ -219,9 +245,9 @@ fn first_producer_header(records: Option<&bytes::Bytes>) -> Option<BatchHeader> 
 pub(super) fn to_produce_error(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-        // Versions before 11 do not know it.
-        ErrorCode::TransactionAbortable if version < 11 => ErrorCode::InvalidTxnState,
+        ErrorCode::TransactionAbortable if version < TRANSACTION_ABORTABLE_MIN_VERSION => ErrorCode::InvalidTxnState,
         ErrorCode::ConcurrentTransactions if version >= PRODUCE_TXN_V2_VERSION => error,
+        // These are temporary, and the producer gets an error of Produce that it retries.
         ErrorCode::ConcurrentTransactions
         | ErrorCode::NetworkException
         | ErrorCode::CoordinatorLoadInProgress

@@ -18,25 +18,33 @@ impl ReplicaManager {
     pub(crate) fn raise_high_watermark(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+
         let context = Self::isr_context(env, &replica.config, cx.now);
         let persisted = replica.log.persisted_end();
         let end = replica.log.end_offset();
         let target = leader.compute_high_watermark(persisted, end, &context);
-        let Some(offset) = target.filter(|offset| *offset > replica.high_watermark) else { return };
-        replica.high_watermark = offset;
-        leader.stalled_since = (offset < end).then_some(cx.now);
+        let Some(high_watermark) = target.filter(|high_watermark| *high_watermark > replica.high_watermark) else {
+            return;
+        };
+
+        replica.high_watermark = high_watermark;
+        leader.stalled_since = (high_watermark < end).then_some(cx.now);
+
+        // Followers get it with their next response, or at once if consumers read from them.
         for (follower, progress) in &leader.followers {
-            let Some(peer) = self.follower_sessions.get_mut(follower) else { continue };
-            peer.mark_high_watermark_changed(id);
-            if progress.needs_high_watermark(cx.now, offset) && peer.mark_urgent(id) {
+            let Some(session) = self.follower_sessions.get_mut(follower) else { continue };
+            session.mark_high_watermark_changed(id);
+            if progress.needs_high_watermark(cx.now, high_watermark) && session.mark_urgent(id) {
                 self.touched_followers.insert(*follower);
             }
         }
+
         if replica.is_internal {
             self.coordinator_changes.insert(id);
         }
         let leader_epoch = replica.leader_epoch;
-        cx.emit(EventKind::HighWatermark { partition: id, leader_epoch, offset });
+        cx.emit(EventKind::HighWatermark { partition: id, leader_epoch, offset: high_watermark });
+
         self.on_high_watermark_moved(cx.now, id);
         self.notify_watchers(id);
         self.complete_replicated_waits(cx, env, id);
@@ -45,13 +53,17 @@ impl ReplicaManager {
     /// Answers the requests whose write is now on every in-sync replica, and checks that enough of these are left
     /// (`acks=all`).
     pub(crate) fn complete_replicated_waits(&mut self, cx: &mut Ctx, env: &ReplicaManagerContext, id: PartitionId) {
+        // Completing a request needs all of the manager, so each round looks the replica up again.
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let high_watermark = replica.high_watermark;
             let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+
             let due = leader.waits_replicated.first().copied().filter(|wait| wait.offset <= high_watermark);
             let Some(wait) = due else { return };
             leader.waits_replicated.pop_first();
+
+            // The ISR may have shrunk since the append.
             let is_enough = leader.maximal_isr().len() >= leader.min_isr(&replica.config);
             let error = if is_enough { ErrorCode::None } else { ErrorCode::NotEnoughReplicasAfterAppend };
             self.complete_partition_wait(cx, env, id, wait, error);
@@ -64,6 +76,7 @@ impl ReplicaManager {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let persisted = replica.log.persisted_end();
             let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+
             let due = leader.waits_persisted.first().copied().filter(|wait| wait.offset <= persisted);
             let Some(wait) = due else { return };
             leader.waits_persisted.pop_first();
@@ -80,10 +93,12 @@ impl ReplicaManager {
             if leader.waits_deleted.is_empty() {
                 return;
             }
+
             let low_watermark = leader.low_watermark(own_start);
             let due = leader.waits_deleted.first().copied().filter(|wait| wait.offset <= low_watermark);
             let Some(wait) = due else { return };
             leader.waits_deleted.pop_first();
+
             self.purgatory.set_response_low_watermark(wait, low_watermark);
             self.complete_partition_wait(cx, env, id, wait, ErrorCode::None);
         }
@@ -94,19 +109,21 @@ impl ReplicaManager {
         self.track_unpersisted_write(cx, id);
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+
         leader.stalled_since.get_or_insert(cx.now);
         for (follower, progress) in &mut leader.followers {
-            let peer = self.follower_sessions.get_mut(follower);
-            progress.update_caught_up_time(old_end, peer.as_ref().map(|peer| peer.last_fetch_at));
-            let Some(peer) = peer else { continue };
+            let session = self.follower_sessions.get_mut(follower);
+            progress.update_caught_up_time(old_end, session.as_ref().map(|session| session.last_fetch_at));
+            let Some(session) = session else { continue };
             let should_respond = match cx.has_mutant(Mutant::FetchSessionLostUpdate) {
-                true => peer.mark_ready_if_parked(id),
-                false => peer.mark_records_ready(id),
+                true => session.mark_ready_if_parked(id),
+                false => session.mark_records_ready(id),
             };
             if should_respond {
                 self.touched_followers.insert(*follower);
             }
         }
+
         self.schedule_lag_check(cx, env, id);
     }
 
@@ -115,9 +132,10 @@ impl ReplicaManager {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+
         let context = Self::isr_context(env, &replica.config, cx.now);
-        let next = leader.next_lag_check(end, &context);
-        if let Some(at) = next.filter(|at| leader.lag_check_at.is_none_or(|set| *at < set)) {
+        let Some(at) = leader.next_lag_check(end, &context) else { return };
+        if leader.lag_check_at.is_none_or(|scheduled| at < scheduled) {
             leader.lag_check_at = Some(at);
             self.timers.set(at, ReplicaManagerTimer::Lag(id));
         }

@@ -87,23 +87,16 @@ impl PartitionLog {
             "an append in epoch {leader_epoch} after {:?}",
             self.last_epoch()
         );
+
         self.check_batch_count(&batches, from_client)?;
         for batch in &mut batches {
-            if from_client {
-                validation::check_base_offset(&batch.header)?;
-            }
-            self.check_batch_size(batch, config)?;
-            require_valid_crc(batch.check_and_cache_crc())?;
-            validation::check_layout(&batch.header)?;
-            if from_client {
-                validation::validate_and_correct_batch(batch, cx.wall, config)?;
-                // Renumbered records were compressed again, so their size has changed.
-                self.check_batch_size(batch, config)?;
-            }
+            self.validate_batch(cx, batch, config, from_client)?;
         }
+
         let uses_append_time = config.message_timestamp_type == TimestampType::LogAppendTime;
         let trusts_client =
             cx.has_mutant(Mutant::SequenceNotCheckedAfterFailover) && self.is_producer_new_in_epoch(&batches[0].header);
+        // A duplicate is looked for first, because its sequence numbers would be out of order.
         if from_client
             && !trusts_client
             && let Some(original) = self.producers.find_duplicate(&batches[0].header)
@@ -115,10 +108,12 @@ impl PartitionLog {
                 is_duplicate: true,
             });
         }
+
         let trusts_epoch = cx.has_mutant(Mutant::FencedEpochAccepted) && from_client;
         if !trusts_epoch {
             self.check_producers(&batches, from_client && !trusts_client)?;
         }
+
         self.configure_segments(config);
         let first_offset = self.end_offset;
         for batch in batches {
@@ -138,6 +133,7 @@ impl PartitionLog {
             });
         }
         self.track_pending_write(cx);
+
         let log_append_time_ms = uses_append_time.then_some(cx.wall.0);
         Ok(LogAppendInfo { first_offset, last_offset: self.end_offset - 1, log_append_time_ms, is_duplicate: false })
     }
@@ -150,10 +146,13 @@ impl PartitionLog {
     /// offset. Then nothing is written.
     pub(crate) fn append_as_follower(&mut self, cx: &mut Ctx<'_>, batches: &[Batch]) -> Result<(), AppendError> {
         let Some(first) = batches.first() else { return Ok(()) };
+
         // The leader's log may start within a batch (DeleteRecords). A replica that starts there gets all of it.
         let starts_within = self.start_offset == self.end_offset
             && first.header.base_offset < self.end_offset
             && first.header.next_offset() > self.end_offset;
+
+        // All batches are checked before the first is written.
         let mut end_offset = if starts_within { first.header.base_offset } else { self.end_offset };
         let mut epoch = self.epochs.epoch_at(self.end_offset - 1).filter(|_| self.start_offset < self.end_offset);
         for batch in batches {
@@ -170,6 +169,8 @@ impl PartitionLog {
             end_offset = header.next_offset();
             epoch = Some(header.leader_epoch);
         }
+
+        // The empty log restarts at the base of the first batch, and gets its own start offset back afterwards.
         let start_offset = self.start_offset;
         if starts_within {
             self.clear(cx, first.header.base_offset);
@@ -184,12 +185,37 @@ impl PartitionLog {
         Ok(())
     }
 
+    /// Checks a batch apart from its producer's state. A client's batch may be corrected. The first rule that it breaks
+    /// decides the error code.
+    fn validate_batch(
+        &self,
+        cx: &Ctx<'_>,
+        batch: &mut Batch,
+        config: &TopicConfig,
+        from_client: bool,
+    ) -> Result<(), AppendError> {
+        if from_client {
+            validation::check_base_offset(&batch.header)?;
+        }
+        self.check_batch_size(batch, config)?;
+        require_valid_crc(batch.check_and_cache_crc())?;
+        validation::check_layout(&batch.header)?;
+
+        if from_client {
+            validation::validate_and_correct_batch(batch, cx.wall, config)?;
+            // Renumbered records were compressed again, so their size has changed.
+            self.check_batch_size(batch, config)?;
+        }
+        Ok(())
+    }
+
     /// Whether a producer has not written in the current leader epoch yet.
     fn is_producer_new_in_epoch(&self, header: &BatchHeader) -> bool {
         let last = self.producers.last_offset_of(header.producer_id);
         last.is_none_or(|offset| self.epochs.epoch_at(offset) != self.last_epoch())
     }
 
+    /// An append has at least one batch, and that of a client exactly one.
     fn check_batch_count(&self, batches: &[Batch], from_client: bool) -> Result<(), AppendError> {
         match batches.len() {
             0 => Err(AppendError::new(ErrorCode::InvalidRecord, "there is no record batch")),
@@ -201,6 +227,7 @@ impl PartitionLog {
         }
     }
 
+    /// Enforces `max.message.bytes`, except in the metadata log.
     fn check_batch_size(&self, batch: &Batch, config: &TopicConfig) -> Result<(), AppendError> {
         let limit = usize::try_from(config.max_message_bytes).unwrap_or(usize::MAX);
         if batch.size() <= limit || self.partition == PartitionId::METADATA {
@@ -210,6 +237,7 @@ impl PartitionLog {
         Err(AppendError::new(ErrorCode::MessageTooLarge, message))
     }
 
+    /// Checks batches against the state of their producers: epochs, transactions, and sequence numbers of clients.
     fn check_producers(&self, batches: &[Batch], from_client: bool) -> Result<(), AppendError> {
         for batch in batches.iter().filter(|batch| batch.header.has_producer_id()) {
             if EndTxnMarker::is_marker_batch(&batch.header) {
@@ -218,6 +246,7 @@ impl PartitionLog {
                 self.producers.check_marker(&batch.header, marker)?;
             }
             self.producers.check_batch(&batch.header, from_client)?;
+
             // After the check of the producer's epoch, because a lower one is fenced.
             if batch.header.producer_epoch < 0 {
                 return Err(AppendError::new(
@@ -236,15 +265,19 @@ impl PartitionLog {
             self.segments.roll(self.end_offset);
             self.write_checkpoint(cx);
         }
+
         // Not at the batch's own offset: compaction may have removed the epoch's first records from the leader's log.
         // Records that another replica wrote there in an earlier epoch must not count as committed.
         let is_new = self.epochs.assign(header.leader_epoch, self.end_offset);
         self.write_epochs(cx, is_new);
+
         let marker = EndTxnMarker::from_batch(&batch);
         self.write_storage_op(cx, StorageOp::Append { log: self.id, batch });
-        if let (Some(unresolved), Some(marker)) = (self.apply_batch_header(&header, cx.wall.0), marker) {
+        let unresolved = self.apply_batch_header(&header, cx.wall.0);
+        if let (Some(unresolved), Some(marker)) = (unresolved, marker) {
             self.producers.apply_marker_content(unresolved, marker);
         }
+
         self.checkpoint_if_due(cx);
     }
 

@@ -24,6 +24,7 @@ use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
 use kafkarium_protocol::records::{self, BatchAfterFiltering};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 /// How much of a log one step reads, in bytes: about a millisecond's work.
 const SLICE_BYTES: usize = 128 * 1024;
@@ -72,12 +73,15 @@ pub struct CleaningPass {
     log: LogId,
     /// The log's number of truncations when the pass started.
     truncations: u64,
+    /// Where the dirty part began when the pass started.
     first_dirty: i64,
     /// The end offset of the pass.
     end: i64,
     /// The high watermark when the pass started: records from there on can still be truncated.
     high_watermark: i64,
+    /// The offset at which the next slice starts.
     position: i64,
+    /// Whether the pass is in its second phase.
     is_rewriting: bool,
     /// The last offset of each key in the dirty part.
     offset_map: BTreeMap<Box<[u8]>, i64>,
@@ -104,6 +108,14 @@ enum BatchRetention {
     Delete,
 }
 
+/// The part of a slice from its first changed batch to its last.
+struct ChangedBatches {
+    /// Indexes in the original batches.
+    original: Range<usize>,
+    /// Indexes in the remaining batches.
+    remaining: Range<usize>,
+}
+
 impl PartitionLog {
     /// The end offset of the last pass: below it each key occurs once, except for newer records above.
     pub(crate) fn first_dirty_offset(&self) -> i64 {
@@ -116,13 +128,14 @@ impl PartitionLog {
         let segments = self.segments.as_slice();
         let (active, closed) = segments.split_last().expect("a log has a segment");
         let lag_ms = i64::try_from(config.min_compaction_lag_ms).unwrap_or(i64::MAX);
+
         let is_young = |timestamp: i64| timestamp > wall.0.saturating_sub(lag_ms);
-        let young = closed.iter().find(|segment| {
-            lag_ms > 0
-                && self.segments.end_offset_of(segment) > self.clean_end
-                && segment.retention_timestamp().is_some_and(is_young)
+        let first_young = closed.iter().find(|segment| {
+            let is_dirty = || self.segments.end_offset_of(segment) > self.clean_end;
+            lag_ms > 0 && is_dirty() && segment.retention_timestamp().is_some_and(is_young)
         });
-        let end = young.map_or(active.base_offset, |segment| segment.base_offset);
+
+        let end = first_young.map_or(active.base_offset, |segment| segment.base_offset);
         end.min(stable_end)
     }
 
@@ -138,24 +151,27 @@ impl PartitionLog {
         if !config.cleanup_compact || end <= first_dirty {
             return None;
         }
-        let mut clean_slice = 0;
-        let mut dirty = 0;
-        let mut oldest = None;
+
+        let mut clean_bytes = 0;
+        let mut dirty_bytes = 0;
+        let mut oldest_dirty_ms = None;
         for segment in self.segments.as_slice().iter().filter(|segment| segment.base_offset < end) {
             if self.segments.end_offset_of(segment) <= first_dirty {
-                clean_slice += segment.size_bytes;
+                clean_bytes += segment.size_bytes;
             } else {
-                dirty += segment.size_bytes;
-                oldest = oldest.or(segment.first_record_time_ms());
+                dirty_bytes += segment.size_bytes;
+                oldest_dirty_ms = oldest_dirty_ms.or(segment.first_record_time_ms());
             }
         }
-        if dirty == 0 {
+        if dirty_bytes == 0 {
             return None;
         }
+
         let lag_ms = i64::try_from(config.max_compaction_lag_ms).unwrap_or(i64::MAX);
-        let is_due = oldest.is_some_and(|oldest| wall.0.saturating_sub(oldest) > lag_ms);
-        let ratio = u128::from(dirty) * u128::from(MILLION) / u128::from(clean_slice + dirty);
+        let is_due = oldest_dirty_ms.is_some_and(|oldest_dirty_ms| wall.0.saturating_sub(oldest_dirty_ms) > lag_ms);
+        let ratio = u128::from(dirty_bytes) * u128::from(MILLION) / u128::from(clean_bytes + dirty_bytes);
         let ratio_millionths = u64::try_from(ratio).expect("at most a million");
+
         let is_enough = is_due || ratio_millionths > config.min_cleanable_dirty_millionths;
         is_enough.then_some(CleaningPriority { is_due, ratio_millionths })
     }
@@ -166,6 +182,7 @@ impl PartitionLog {
         let min_lag_ms = config.min_compaction_lag_ms;
         let max_lag_ms = config.max_compaction_lag_ms;
         let after = |at: i64, lag_ms: u64| at.saturating_add(i64::try_from(lag_ms).unwrap_or(i64::MAX));
+
         let dirty = closed.iter().filter(|segment| self.segments.end_offset_of(segment) > self.first_dirty_offset());
         let deadlines = dirty.flat_map(|segment| {
             let old_enough = segment.retention_timestamp().filter(|_| min_lag_ms > 0).map(|at| after(at, min_lag_ms));
@@ -182,6 +199,7 @@ impl PartitionLog {
             true => self.end_offset,
         };
         let end = self.cleanable_end(cx.wall, stable_end, config);
+
         CleaningPass {
             keys_collide: cx.has_mutant(Mutant::CompactionKeysCollide),
             last_markers: cx.has_mutant(Mutant::MarkersCompacted).then(BTreeMap::new),
@@ -213,8 +231,10 @@ impl PartitionLog {
         config: &TopicConfig,
     ) -> Result<CleaningStepResult, LogReadError> {
         if (cleaning.log, cleaning.truncations) != (self.id, self.truncations) {
+            // The log was replaced or truncated, so the offset map may name records that are gone.
             return Ok(CleaningStepResult::Aborted);
         }
+
         cleaning.position = cleaning.position.max(self.start_offset);
         let mut batches = match cleaning.position < cleaning.end {
             true => cx.log_reader().read(self.id, cleaning.position, SLICE_BYTES)?,
@@ -224,9 +244,10 @@ impl PartitionLog {
         if let Some(last) = batches.last() {
             cleaning.position = last.header.next_offset();
         }
+
         if !cleaning.is_rewriting {
-            let is_over = batches.is_empty() || !batches.iter().all(|batch| cleaning.add_to_offset_map(batch));
-            if is_over {
+            let is_map_complete = batches.is_empty() || !batches.iter().all(|batch| cleaning.add_to_offset_map(batch));
+            if is_map_complete {
                 cleaning.begin_rewriting(self.start_offset);
                 if cleaning.end <= cleaning.first_dirty {
                     return Ok(CleaningStepResult::Aborted);
@@ -236,6 +257,7 @@ impl PartitionLog {
             }
             return Ok(CleaningStepResult::InProgress);
         }
+
         if batches.is_empty() {
             return Ok(CleaningStepResult::Done(self.end_cleaning(cx, cleaning)));
         }
@@ -243,6 +265,7 @@ impl PartitionLog {
         Ok(CleaningStepResult::InProgress)
     }
 
+    /// Compacts a slice of the log. Only the part from its first changed batch to its last is written again.
     fn rewrite_batches(
         &mut self,
         cx: &mut Ctx<'_>,
@@ -250,41 +273,39 @@ impl PartitionLog {
         config: &TopicConfig,
         batches: &[Batch],
     ) {
-        let mut left: Vec<Batch> = Vec::with_capacity(batches.len());
-        // The changed range: indexes in the original batches, and in the remaining ones.
-        let mut changed: Option<((usize, usize), (usize, usize))> = None;
+        let mut remaining: Vec<Batch> = Vec::with_capacity(batches.len());
+        let mut changed: Option<ChangedBatches> = None;
         for (index, batch) in batches.iter().enumerate() {
-            let retention = self.decide_batch_retention(cx, cleaning, config, batch);
-            let before = left.len();
-            match retention {
-                BatchRetention::Retain => left.push(batch.clone()),
-                BatchRetention::Replace(other) => left.push(other),
+            let remaining_index = remaining.len();
+            match self.decide_batch_retention(cx, cleaning, config, batch) {
+                BatchRetention::Retain => remaining.push(batch.clone()),
+                BatchRetention::Replace(other) => remaining.push(other),
                 BatchRetention::Delete if EndTxnMarker::is_marker_batch(&batch.header) => {
                     cleaning.empty_markers.insert(batch.header.last_offset());
                 }
                 BatchRetention::Delete => {}
             }
-            let is_same = left.get(before).is_some_and(|left| left.header == batch.header);
-            if !is_same {
-                let from = changed.map_or((index, before), |(from, _)| from);
-                changed = Some((from, (index + 1, left.len())));
+            let kept = remaining.get(remaining_index);
+
+            if kept.is_none_or(|kept| kept.header != batch.header) {
+                let changed = changed.get_or_insert(ChangedBatches {
+                    original: index..index,
+                    remaining: remaining_index..remaining_index,
+                });
+                changed.original.end = index + 1;
+                changed.remaining.end = remaining.len();
             }
+
             let segment = self.segments.base_offset_containing(batch.header.base_offset);
-            let bytes = left.get(before).map_or(0, |left| to_u64(left.size()));
-            *cleaning.segments.entry(segment).or_default() += bytes;
-            let stats = &mut cleaning.stats;
-            stats.records_before += u64::try_from(batch.header.record_count).unwrap_or(0);
-            stats.records_after +=
-                left.get(before).map_or(0, |left| u64::try_from(left.header.record_count).unwrap_or(0));
-            stats.bytes_before += to_u64(batch.size());
-            stats.bytes_after += bytes;
+            cleaning.count_batch(segment, batch, kept);
         }
-        let Some(((from, left_from), (to, left_to))) = changed else { return };
+
+        let Some(changed) = changed else { return };
         let op = StorageOp::Rewrite {
             log: self.id,
-            first_offset: batches[from].header.base_offset,
-            end_offset: batches[to - 1].header.next_offset(),
-            batches: left[left_from..left_to].to_vec(),
+            first_offset: batches[changed.original.start].header.base_offset,
+            end_offset: batches[changed.original.end - 1].header.next_offset(),
+            batches: remaining[changed.remaining].to_vec(),
         };
         self.write_storage_op(cx, op);
     }
@@ -297,50 +318,38 @@ impl PartitionLog {
         config: &TopicConfig,
         batch: &Batch,
     ) -> BatchRetention {
+        // Tombstones and markers get a delete horizon from one pass, and are removed by a pass after that time (KIP-534).
         let header = &batch.header;
         let horizon = header.delete_horizon_ms();
-        let is_past = horizon.is_some_and(|horizon| horizon <= cx.wall.0);
+        let is_past_horizon = horizon.is_some_and(|horizon| horizon <= cx.wall.0);
         let retention_ms = i64::try_from(config.delete_retention_ms).unwrap_or(i64::MAX);
         let new_horizon = cx.wall.0.saturating_add(retention_ms);
+
         let is_marker = EndTxnMarker::is_marker_batch(header);
-        let can_discard = cleaning.can_discard_batch(header);
+        let can_discard = cleaning.track_transaction_and_check_discard(header);
         if is_marker && cleaning.is_superseded_marker(header) {
             return BatchRetention::Delete;
         }
-        if is_marker && can_discard {
+        let is_empty_marker = is_marker && can_discard;
+        if is_empty_marker {
             cleaning.empty_markers.insert(header.last_offset());
         }
+
+        // While consumers still get an aborted transaction, they need its marker to stop skipping.
         let is_listed_as_aborted =
             || cleaning.aborted.iter().any(|aborted| aborted.last_offset == header.last_offset());
-        let filtered = if is_marker && can_discard && is_past && horizon.is_some() && !is_listed_as_aborted() {
+        let filtered = if is_empty_marker && is_past_horizon && !is_listed_as_aborted() {
             Ok(BatchAfterFiltering::Empty)
-        } else if is_marker && can_discard && horizon.is_none() && header.record_count > 0 {
+        } else if is_empty_marker && horizon.is_none() && header.record_count > 0 {
             records::filter_batch(batch, Some(new_horizon), |_| true)
-        } else if header.is_control() {
-            return if header.record_count > 0 {
-                BatchRetention::Retain
-            } else {
-                self.decide_empty_batch_retention(cleaning, batch)
-            };
-        } else if can_discard {
+        } else if header.is_control() && header.record_count > 0 {
+            Ok(BatchAfterFiltering::Unchanged)
+        } else if header.is_control() || can_discard {
             Ok(BatchAfterFiltering::Empty)
         } else {
-            let has_tombstones = |batch: &Batch| {
-                let mut found = false;
-                let kept = records::filter_batch(batch, None, |record| {
-                    let stays = cleaning.should_retain_record(record, is_past);
-                    found |= stays && record.value.is_none();
-                    stays
-                });
-                kept.map(|kept| (kept, found))
-            };
-            match has_tombstones(batch) {
-                Ok((_, true)) if horizon.is_none() => records::filter_batch(batch, Some(new_horizon), |record| {
-                    cleaning.should_retain_record(record, is_past)
-                }),
-                other => other.map(|(kept, _)| kept),
-            }
+            cleaning.filter_records(batch, is_past_horizon, new_horizon)
         };
+
         match filtered {
             Ok(BatchAfterFiltering::Partial(other)) => BatchRetention::Replace(other),
             Ok(BatchAfterFiltering::Empty) => self.decide_empty_batch_retention(cleaning, batch),
@@ -360,12 +369,15 @@ impl PartitionLog {
         }
     }
 
+    /// Completes a pass: updates segments and aborted transactions, and stores how far the log is compacted.
     fn end_cleaning(&mut self, cx: &mut Ctx<'_>, cleaning: &CleaningPass) -> CleanerStats {
         self.segments.apply_compaction(&cleaning.segments, cleaning.end);
         self.producers.transactions.remove_aborted(&cleaning.empty_markers);
+
         self.clean_end = cleaning.end.max(self.start_offset);
         self.write_cleaner_checkpoint(cx);
         self.write_checkpoint(cx);
+
         let stats = cleaning.stats;
         if stats.bytes_after != stats.bytes_before {
             cx.emit(EventKind::LogCleaned { partition: self.partition, end: cleaning.end, stats });
@@ -373,10 +385,12 @@ impl PartitionLog {
         stats
     }
 
-    fn cleaner_checkpoint_key(&self) -> String {
+    /// The name of the stored value that [`PartitionLog::recover_cleaner_checkpoint`] reads.
+    pub(super) fn cleaner_checkpoint_key(&self) -> String {
         format!("log/{}/clean", self.id.0)
     }
 
+    /// Stores the end offset of the last pass.
     pub(super) fn write_cleaner_checkpoint(&self, cx: &mut Ctx<'_>) {
         let value = Bytes::copy_from_slice(&self.clean_end.to_be_bytes());
         self.write_storage_op(cx, StorageOp::PutMeta { key: self.cleaner_checkpoint_key(), value });
@@ -388,16 +402,10 @@ impl PartitionLog {
         self.clean_end = stored.clamp(self.start_offset, self.end_offset);
     }
 
-    /// The name under which [`PartitionLog::recover_cleaner_checkpoint`] finds it.
-    pub(super) fn cleaner_checkpoint_meta_key(&self) -> String {
-        self.cleaner_checkpoint_key()
-    }
-
     /// The log was truncated: ends a current pass, and lowers the end offset of the last one.
     pub(super) fn truncate_cleaner_state(&mut self, cx: &mut Ctx<'_>) {
         self.truncations += 1;
-        self.first_changed_offset =
-            Some(self.first_changed_offset.map_or(self.end_offset, |cut| cut.min(self.end_offset)));
+        self.mark_changed_from(self.end_offset);
         if self.clean_end > self.end_offset {
             self.clean_end = self.end_offset;
             self.write_cleaner_checkpoint(cx);
@@ -412,6 +420,7 @@ impl CleaningPass {
         if let Some(last) = self.last_markers.as_mut().filter(|_| EndTxnMarker::is_marker_batch(header)) {
             last.insert(header.producer_id, header.base_offset);
         }
+
         if !header.is_control() && !self.is_aborted_batch(header) {
             for record in records::iter_records(batch).into_iter().flatten().map_while(Result::ok) {
                 let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else { continue };
@@ -425,6 +434,7 @@ impl CleaningPass {
                 }
             }
         }
+
         if self.offset_map_bytes < DEDUPE_BUFFER_BYTES {
             return true;
         }
@@ -437,6 +447,40 @@ impl CleaningPass {
         self.end = self.position;
         self.position = start_offset;
         self.is_rewriting = true;
+    }
+
+    /// Counts a batch of a segment, and what is left of it, for the statistics and the sizes of the segments.
+    fn count_batch(&mut self, segment: i64, batch: &Batch, kept: Option<&Batch>) {
+        let record_count = |batch: &Batch| u64::try_from(batch.header.record_count).unwrap_or(0);
+        let kept_bytes = kept.map_or(0, |kept| to_u64(kept.size()));
+        *self.segments.entry(segment).or_default() += kept_bytes;
+
+        self.stats.records_before += record_count(batch);
+        self.stats.records_after += kept.map_or(0, record_count);
+        self.stats.bytes_before += to_u64(batch.size());
+        self.stats.bytes_after += kept_bytes;
+    }
+
+    /// Removes the records of a batch that later ones replace. A batch that keeps a tombstone and has no delete horizon
+    /// gets `new_horizon_ms`.
+    fn filter_records(
+        &self,
+        batch: &Batch,
+        drops_tombstones: bool,
+        new_horizon_ms: i64,
+    ) -> Result<BatchAfterFiltering, records::BatchBodyError> {
+        let mut keeps_tombstone = false;
+        let filtered = records::filter_batch(batch, None, |record| {
+            let stays = self.should_retain_record(record, drops_tombstones);
+            keeps_tombstone |= stays && record.value.is_none();
+            stays
+        })?;
+        if !keeps_tombstone || batch.header.delete_horizon_ms().is_some() {
+            return Ok(filtered);
+        }
+
+        // Only now is it known that the batch needs a horizon, so it is filtered a second time.
+        records::filter_batch(batch, Some(new_horizon_ms), |record| self.should_retain_record(record, drops_tombstones))
     }
 
     /// The part of a key that the offset map uses: all of it, without the planted bug.
@@ -455,8 +499,9 @@ impl CleaningPass {
     }
 
     /// Whether a batch has records of an aborted transaction, or the marker of a transaction without remaining records
-    /// (`CleanedTransactionMetadata`).
-    fn can_discard_batch(&mut self, header: &BatchHeader) -> bool {
+    /// (`CleanedTransactionMetadata`). It has to see each batch once, in order, to know which transactions have
+    /// records.
+    fn track_transaction_and_check_discard(&mut self, header: &BatchHeader) -> bool {
         if EndTxnMarker::is_marker_batch(header) {
             return !self.in_transaction.remove(&header.producer_id);
         }
@@ -466,12 +511,15 @@ impl CleaningPass {
         self.is_aborted_batch(header)
     }
 
+    /// For a planted bug: whether the producer has a later marker.
     fn is_superseded_marker(&self, header: &BatchHeader) -> bool {
         let last = self.last_markers.as_ref().and_then(|last| last.get(&header.producer_id));
         last.is_some_and(|last| header.base_offset < *last)
     }
 
+    /// Whether a batch has records of an aborted transaction.
     fn is_aborted_batch(&self, header: &BatchHeader) -> bool {
+        // The transactions are ordered by their markers, and those that ended before the batch cannot contain it.
         let first = self.aborted.partition_point(|aborted| aborted.last_offset < header.base_offset);
         let contains_batch = |aborted: &AbortedTransaction| {
             aborted.producer_id == header.producer_id && aborted.first_offset <= header.base_offset

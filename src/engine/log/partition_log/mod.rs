@@ -37,6 +37,15 @@ impl BatchFingerprint {
     }
 }
 
+/// A step that appended to the log.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct PendingWrite {
+    /// The step's persist sequence number.
+    seq: u64,
+    /// The log end offset that it persists.
+    end_offset: i64,
+}
+
 /// The log of one replica: offsets, epochs, producers, segments and time index. The bytes are in the store.
 #[derive(Debug, Clone)]
 pub struct PartitionLog {
@@ -45,8 +54,9 @@ pub struct PartitionLog {
     pub(super) start_offset: i64,
     pub(super) end_offset: i64,
     pub(super) persisted_end: i64,
-    /// Writes that are not persisted yet: the step's sequence number, and the log end offset that it persists.
-    pub(super) pending_writes: VecDeque<(u64, i64)>,
+    /// Writes that are not persisted yet, oldest first.
+    pub(super) pending_writes: VecDeque<PendingWrite>,
+    /// Every write is synced, whatever the durability mode: only in the metadata log.
     pub(super) syncs_writes: bool,
     pub(super) epochs: LeaderEpochCache,
     /// The stored epochs are outdated, because recovery has truncated or completed them.
@@ -67,6 +77,7 @@ pub struct PartitionLog {
 }
 
 impl PartitionLog {
+    /// A log without records that starts at an offset. Nothing is written.
     pub(super) fn empty(id: LogId, partition: PartitionId, offset: i64) -> PartitionLog {
         PartitionLog {
             id,
@@ -183,6 +194,7 @@ impl PartitionLog {
         reason: TruncationReason,
     ) -> Result<bool, LogReadError> {
         if end_offset >= self.end_offset {
+            // No record is removed, but epochs without records may be.
             let epochs_changed =
                 !cx.has_mutant(Mutant::EpochCacheNotTruncated) && self.epochs.truncate_from_end(end_offset);
             self.write_epochs(cx, epochs_changed);
@@ -192,44 +204,52 @@ impl PartitionLog {
             self.reset_to_offset(cx, end_offset.max(0), reason);
             return Ok(true);
         }
-        let removed = self.plan_truncation(cx, end_offset)?;
+
+        let plan = self.plan_truncation(cx, end_offset)?;
         let from = self.end_offset;
-        let end_offset = removed.end_offset;
+        let end_offset = plan.end_offset;
+
+        // The checkpoints go first, so that a crash leaves none that describes removed records.
         let retained = self.checkpoints.partition_point(|&offset| offset <= end_offset);
         for offset in self.checkpoints.split_off(retained) {
             self.delete_checkpoint(cx, offset);
         }
         self.write_storage_op(cx, StorageOp::Truncate { log: self.id, end_offset });
+
         self.end_offset = end_offset;
         self.persisted_end = self.persisted_end.min(end_offset);
-        for (_, pending_end) in &mut self.pending_writes {
-            *pending_end = end_offset.min(*pending_end);
+        for write in &mut self.pending_writes {
+            write.end_offset = write.end_offset.min(end_offset);
         }
+
         let epochs_changed = self.epochs.truncate_from_end(end_offset);
         self.write_epochs(cx, epochs_changed);
         self.truncate_cleaner_state(cx);
-        self.segments.truncate(end_offset, removed.bytes);
-        self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_sub(removed.bytes);
+        self.segments.truncate(end_offset, plan.bytes);
+        self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_sub(plan.bytes);
         self.rebuild_time_index(cx)?;
-        if removed.had_producers && !cx.has_mutant(Mutant::ProducersNotRebuilt) {
+        if plan.had_producers && !cx.has_mutant(Mutant::ProducersNotRebuilt) {
             self.rebuild_producers(cx.log_reader())?;
         }
+
         cx.emit(EventKind::Truncated { partition: self.partition, from, to: end_offset, reason });
         Ok(true)
     }
 
+    /// Finds what a truncation to an offset removes, from the headers of the batches.
     fn plan_truncation(&self, cx: &Ctx<'_>, end_offset: i64) -> Result<TruncationPlan, LogReadError> {
-        let mut removed = TruncationPlan { end_offset, bytes: 0, had_producers: false };
+        let mut plan = TruncationPlan { end_offset, bytes: 0, had_producers: false };
         cx.log_reader().scan_headers(self.id, end_offset, &mut |header| {
-            removed.end_offset = removed.end_offset.min(header.base_offset);
-            removed.bytes += u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
-            removed.had_producers |= header.has_producer_id();
+            plan.end_offset = plan.end_offset.min(header.base_offset);
+            plan.bytes += u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
+            plan.had_producers |= header.has_producer_id();
             ControlFlow::Continue(())
         })?;
-        removed.end_offset = removed.end_offset.max(self.start_offset);
-        Ok(removed)
+        plan.end_offset = plan.end_offset.max(self.start_offset);
+        Ok(plan)
     }
 
+    /// After a truncation: indexes the batches after the last remaining entry again, and finds the last batch.
     fn rebuild_time_index(&mut self, cx: &Ctx<'_>) -> Result<(), LogReadError> {
         let from = self.time_index.truncate(self.end_offset).unwrap_or(self.start_offset);
         let index = &mut self.time_index;
@@ -239,6 +259,8 @@ impl PartitionLog {
             last_batch = Some(*header);
             ControlFlow::Continue(())
         })?;
+
+        // The last entry of the index is at the log end, so the scan has seen no batch.
         if last_batch.is_none() {
             last_batch = self.batch_header_at(cx.log_reader(), self.end_offset - 1)?;
         }
@@ -256,6 +278,7 @@ impl PartitionLog {
         }
     }
 
+    /// Deletes all records, epochs and producers, and restarts at an offset. Emits no event.
     pub(super) fn clear(&mut self, cx: &mut Ctx<'_>, offset: i64) {
         for old in std::mem::take(&mut self.checkpoints) {
             self.delete_checkpoint(cx, old);
@@ -263,18 +286,26 @@ impl PartitionLog {
         self.write_storage_op(cx, StorageOp::Reset { log: self.id, offset });
         let epochs_changed = self.epochs.clear();
         self.write_epochs(cx, epochs_changed);
+
         self.start_offset = offset;
         self.end_offset = offset;
         self.truncate_cleaner_state(cx);
+        // No part of a copy of this log is valid any more.
         self.first_changed_offset = Some(i64::MIN);
         // There are no records below the new start, so the offset counts as persisted.
         self.persisted_end = offset;
         self.pending_writes.clear();
+
         self.producers = ProducerStateManager::default();
         self.segments.reset(offset);
         self.time_index = TimeIndex::default();
         self.bytes_since_checkpoint = 0;
         self.last_batch = None;
+    }
+
+    /// Records were removed or replaced from an offset on.
+    pub(super) fn mark_changed_from(&mut self, offset: i64) {
+        self.first_changed_offset = Some(self.first_changed_offset.map_or(offset, |first| first.min(offset)));
     }
 
     /// The lowest offset from which on records were removed or replaced since the last call: a copy of the log is valid up to there.
@@ -291,12 +322,14 @@ impl PartitionLog {
         }
         log.write_epochs(cx, true);
         log.write_cleaner_checkpoint(cx);
+
         for &offset in &self.checkpoints {
             if let Some(value) = cx.log_reader().meta_value(&self.checkpoint_key(offset)) {
                 log.write_storage_op(cx, StorageOp::PutMeta { key: log.checkpoint_key(offset), value });
                 log.checkpoints.push(offset);
             }
         }
+
         log.checkpoint_if_changed(cx);
         log
     }
@@ -310,11 +343,11 @@ impl PartitionLog {
     /// changed.
     pub(crate) fn on_persisted(&mut self, seq: u64) -> bool {
         let before = self.persisted_end;
-        while let Some(&(pending_seq, end)) = self.pending_writes.front()
-            && pending_seq <= seq
+        while let Some(&write) = self.pending_writes.front()
+            && write.seq <= seq
         {
             self.pending_writes.pop_front();
-            self.persisted_end = self.persisted_end.max(end);
+            self.persisted_end = self.persisted_end.max(write.end_offset);
         }
         self.persisted_end != before
     }
@@ -391,6 +424,7 @@ impl PartitionLog {
         self.producers.expire(wall.0.saturating_sub(expiration_ms));
     }
 
+    /// Writes to the store, and syncs the write if this log needs that.
     pub(super) fn write_storage_op(&self, cx: &mut Ctx<'_>, op: StorageOp) {
         match self.syncs_writes {
             true => cx.write_synced(op),
@@ -402,8 +436,8 @@ impl PartitionLog {
     pub(super) fn track_pending_write(&mut self, cx: &Ctx<'_>) {
         let seq = cx.persist_seq();
         match self.pending_writes.back_mut() {
-            Some((last, end)) if *last == seq => *end = self.end_offset,
-            _ => self.pending_writes.push_back((seq, self.end_offset)),
+            Some(last) if last.seq == seq => last.end_offset = self.end_offset,
+            _ => self.pending_writes.push_back(PendingWrite { seq, end_offset: self.end_offset }),
         }
         if cx.has_mutant(Mutant::SyncedTooEarly) {
             self.persisted_end = self.end_offset;
@@ -415,14 +449,15 @@ impl PartitionLog {
         if !std::mem::take(&mut self.has_dirty_epochs) && !have_changed {
             return;
         }
-        let key = self.epochs_key();
+        let key = epochs_key(self.id);
         let value = self.epochs.encode();
         self.write_storage_op(cx, StorageOp::PutMeta { key, value });
     }
+}
 
-    pub(super) fn epochs_key(&self) -> String {
-        format!("log/{}/epochs", self.id.0)
-    }
+/// The name of the stored value with a log's leader epochs.
+pub(super) fn epochs_key(log: LogId) -> String {
+    format!("log/{}/epochs", log.0)
 }
 
 /// The data that a truncation removes.

@@ -35,6 +35,7 @@ impl PartitionLog {
         if from >= limit_offset || from >= self.end_offset {
             return Ok(Vec::new());
         }
+
         let mut batches = read.read(self.id, from, max_bytes)?;
         while batches.last().is_some_and(|batch| batch.header.next_offset() > limit_offset) {
             batches.pop();
@@ -67,13 +68,16 @@ impl PartitionLog {
         if timestamp_ms > self.time_index.max_timestamp() {
             return Ok(None);
         }
+
         let mut from =
             self.time_index.search_start_offset(timestamp_ms).unwrap_or(self.start_offset).max(self.start_offset);
         loop {
             let found = self.find_batch_header(read, from, |header| {
+                // The search also stops at the limit.
                 header.base_offset >= limit_offset || header.max_timestamp >= timestamp_ms
             })?;
             let Some(header) = found.filter(|header| header.base_offset < limit_offset) else { return Ok(None) };
+
             let record = self.find_record_by_timestamp(read, &header, |timestamp| timestamp >= timestamp_ms)?;
             if let Some(record) = record {
                 return Ok(Some(record).filter(|record| record.offset < limit_offset));
@@ -93,8 +97,10 @@ impl PartitionLog {
         read: &dyn LogReader,
         limit_offset: i64,
     ) -> Result<Option<TimestampAndOffset>, LogReadError> {
-        let (mut largest, from) = self.time_index.max_timestamp_below(limit_offset).unwrap_or((-1, self.start_offset));
-        let from = from.max(self.start_offset);
+        // The index has the largest timestamp up to its last entry below the limit, and the headers have the rest.
+        let indexed = self.time_index.max_timestamp_below(limit_offset);
+        let (mut largest, unindexed_from) = indexed.unwrap_or((-1, self.start_offset));
+        let from = unindexed_from.max(self.start_offset);
         read.scan_headers(self.id, from, &mut |header| {
             if header.base_offset >= limit_offset {
                 return ControlFlow::Break(());
@@ -105,9 +111,11 @@ impl PartitionLog {
         if largest < 0 {
             return Ok(None);
         }
+
         if let Some(found) = self.offset_for_time(read, largest, limit_offset)? {
             return Ok(Some(found));
         }
+
         // The record with the largest indexed timestamp was deleted, so the remaining log has to be searched.
         let mut best: Option<BatchHeader> = None;
         read.scan_headers(self.id, self.start_offset, &mut |header| {
@@ -123,6 +131,7 @@ impl PartitionLog {
         self.offset_for_time(read, best.max_timestamp, limit_offset)
     }
 
+    /// The first header that matches, from the batch with an offset on.
     fn find_batch_header(
         &self,
         read: &dyn LogReader,
@@ -149,11 +158,13 @@ impl PartitionLog {
         predicate: impl Fn(i64) -> bool,
     ) -> Result<Option<TimestampAndOffset>, LogReadError> {
         let leader_epoch = header.leader_epoch;
+        // A read returns its first batch whatever the limit.
         let batch = read.read(self.id, header.base_offset, 1)?.into_iter().next();
         let Some(Ok(records)) = batch.map(|batch| records::decode(&batch)) else {
             let offset = header.base_offset.max(self.start_offset);
             return Ok(Some(TimestampAndOffset { offset, timestamp: header.max_timestamp, leader_epoch }));
         };
+
         let record =
             records.into_iter().find(|record| record.offset >= self.start_offset && predicate(record.timestamp));
         Ok(record.map(|record| TimestampAndOffset { offset: record.offset, timestamp: record.timestamp, leader_epoch }))

@@ -8,7 +8,7 @@
 
 use crate::io::{Ctx, LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::epochs::LeaderEpochCache;
-use crate::log::partition_log::{BatchFingerprint, PartitionLog};
+use crate::log::partition_log::{BatchFingerprint, PartitionLog, epochs_key};
 use crate::log::producer_state::{EndTxnMarker, PartlyAppliedTxnMarker, ProducerStateManager};
 use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
@@ -35,14 +35,17 @@ struct LogRecoveryCheckpoint {
 }
 
 impl LogRecoveryCheckpoint {
+    /// Reads [`PartitionLog::encode_checkpoint`]; `None` if the bytes are invalid or of another version.
     fn decode(offset: i64, mut from: Bytes, config: &TopicConfig) -> Option<LogRecoveryCheckpoint> {
         if from.try_get_u8().ok()? != VERSION {
             return None;
         }
+
         let base_offset = from.try_get_i64().ok()?;
         let leader_epoch = from.try_get_i32().ok()?;
         let crc = from.try_get_u32().ok()?;
         let last_batch = (base_offset >= 0).then_some(BatchFingerprint { base_offset, leader_epoch, crc });
+
         let segments = LogSegments::decode(&mut from, config)?;
         let time_index = TimeIndex::decode(&mut from)?;
         let producers = ProducerStateManager::decode(&mut from)?;
@@ -64,14 +67,16 @@ impl PartitionLog {
         log.configure_segments(config);
         log.end_offset = info.end_offset;
         log.checkpoints = log.list_checkpoint_offsets(read);
-        let epochs = read.meta_value(&log.epochs_key()).and_then(LeaderEpochCache::decode);
+
+        let stored_epochs = read.meta_value(&epochs_key(log.id)).and_then(LeaderEpochCache::decode);
         // Without stored epochs a checkpoint does not help: only the headers have them.
-        let checkpoint = if epochs.is_some() { log.read_last_checkpoint(read, config)? } else { None };
-        log.epochs = epochs.clone().unwrap_or_default();
+        let checkpoint = if stored_epochs.is_some() { log.read_last_checkpoint(read, config)? } else { None };
+        log.epochs = stored_epochs.clone().unwrap_or_default();
         // An epoch that starts at the log end has no records. But if retention has deleted all records, it is the epoch
         // of the last one.
         let all_trimmed = info.start_offset == info.end_offset && info.start_offset > 0;
         log.epochs.truncate_from_end(info.end_offset + i64::from(all_trimmed));
+
         let mut from = info.start_offset;
         if let Some(checkpoint) = checkpoint {
             from = checkpoint.offset.max(from);
@@ -80,12 +85,15 @@ impl PartitionLog {
             log.producers = checkpoint.producers;
             log.last_batch = checkpoint.last_batch;
         }
+
         let unresolved = log.replay_headers_from(read, from)?;
         log.read_and_apply_markers(read, unresolved)?;
         log.end_offset = info.end_offset;
         log.persisted_end = info.end_offset;
-        log.recover_cleaner_checkpoint(read.meta_value(&log.cleaner_checkpoint_meta_key()));
-        log.has_dirty_epochs = epochs.unwrap_or_default() != log.epochs;
+        log.recover_cleaner_checkpoint(read.meta_value(&log.cleaner_checkpoint_key()));
+        log.has_dirty_epochs = stored_epochs.unwrap_or_default() != log.epochs;
+
+        // The stored state can be older than the log start offset.
         log.epochs.truncate_from_start(info.start_offset);
         log.segments.truncate_from_start(info.start_offset);
         log.time_index.truncate_from_start(info.start_offset);
@@ -93,6 +101,8 @@ impl PartitionLog {
         Ok(log)
     }
 
+    /// Applies the headers of all batches from an offset on, as their appends did. Returns the markers, whose content
+    /// still has to be read.
     fn replay_headers_from(
         &mut self,
         read: &dyn LogReader,
@@ -102,6 +112,7 @@ impl PartitionLog {
         let id = self.id;
         let start_offset = self.start_offset;
         let mut end = from;
+
         read.scan_headers(id, from, &mut |header| {
             // The first batch may start before the log start offset. But one that starts before a checkpoint is already
             // in the checkpoint.
@@ -127,47 +138,60 @@ impl PartitionLog {
         let checkpoint = self.read_last_checkpoint(read, &TopicConfig::default())?;
         let from = checkpoint.as_ref().map_or(self.start_offset, |checkpoint| checkpoint.offset.max(self.start_offset));
         self.producers = checkpoint.map(|checkpoint| checkpoint.producers).unwrap_or_default();
+
         let producers = &mut self.producers;
         let start_offset = self.start_offset;
         let mut unresolved = Vec::new();
         read.scan_headers(self.id, from, &mut |header: &BatchHeader| {
+            // A batch that starts before a checkpoint is already in it.
             if header.base_offset >= from || from == start_offset {
                 unresolved.extend(producers.apply_header(header));
             }
             ControlFlow::Continue(())
         })?;
+
         self.read_and_apply_markers(read, unresolved)?;
         self.producers.transactions.truncate_from_start(self.start_offset);
         self.drop_aborted_without_marker(read, from)
     }
 
     /// Drops aborted transactions whose markers compaction has removed since the checkpoint: consumers would skip records until a missing marker.
-    fn drop_aborted_without_marker(&mut self, read: &dyn LogReader, checkpoint: i64) -> Result<(), LogReadError> {
+    fn drop_aborted_without_marker(
+        &mut self,
+        read: &dyn LogReader,
+        checkpoint_offset: i64,
+    ) -> Result<(), LogReadError> {
         let mut removed = BTreeSet::new();
-        for aborted in self.producers.transactions.aborted_between(self.start_offset, checkpoint) {
-            let marker = aborted.last_offset;
-            let mut exists = marker >= checkpoint;
-            if !exists {
-                read.scan_headers(self.id, marker, &mut |header| {
-                    exists = header.last_offset() == marker && header.record_count > 0;
-                    ControlFlow::Break(())
-                })?;
+        for aborted in self.producers.transactions.aborted_between(self.start_offset, checkpoint_offset) {
+            let marker_offset = aborted.last_offset;
+            if marker_offset >= checkpoint_offset {
+                continue;
             }
-            removed.extend((!exists).then_some(marker));
+
+            let mut exists = false;
+            read.scan_headers(self.id, marker_offset, &mut |header| {
+                exists = header.last_offset() == marker_offset && header.record_count > 0;
+                ControlFlow::Break(())
+            })?;
+            if !exists {
+                removed.insert(marker_offset);
+            }
         }
+
         self.producers.transactions.remove_aborted(&removed);
         Ok(())
     }
 
+    /// Reads the markers whose headers were applied, to learn which of their transactions were aborted.
     fn read_and_apply_markers(
         &mut self,
         read: &dyn LogReader,
         unresolved: Vec<PartlyAppliedTxnMarker>,
     ) -> Result<(), LogReadError> {
-        for unresolved in unresolved {
-            let batch = read.read(self.id, unresolved.offset, 1)?.into_iter().next();
+        for partly_applied in unresolved {
+            let batch = read.read(self.id, partly_applied.offset, 1)?.into_iter().next();
             if let Some(marker) = batch.as_ref().and_then(EndTxnMarker::from_batch) {
-                self.producers.apply_marker_content(unresolved, marker);
+                self.producers.apply_marker_content(partly_applied, marker);
             }
         }
         Ok(())
@@ -187,23 +211,29 @@ impl PartitionLog {
         self.bytes_since_checkpoint > 0 || !is_covered
     }
 
+    /// Writes a checkpoint at the log end, and deletes the oldest one if there are too many.
     pub(super) fn write_checkpoint(&mut self, cx: &mut Ctx<'_>) {
         self.bytes_since_checkpoint = 0;
         // Recovery from this checkpoint does not read the headers that would correct the epochs.
         self.write_epochs(cx, false);
+
+        // Checkpoints beyond the log end describe records that are gone. One at the end is overwritten.
         let stale = self.checkpoints.split_off(self.checkpoints.partition_point(|&offset| offset < self.end_offset));
         for offset in stale.into_iter().filter(|&offset| offset != self.end_offset) {
             self.delete_checkpoint(cx, offset);
         }
+
         let key = self.checkpoint_key(self.end_offset);
         self.write_storage_op(cx, StorageOp::PutMeta { key, value: self.encode_checkpoint() });
         self.checkpoints.push(self.end_offset);
+
         if self.checkpoints.len() > CHECKPOINTS_TO_RETAIN {
             let oldest = self.checkpoints.remove(0);
             self.delete_checkpoint(cx, oldest);
         }
     }
 
+    /// Writes a checkpoint if enough was appended since the last one.
     pub(super) fn checkpoint_if_due(&mut self, cx: &mut Ctx<'_>) {
         if self.bytes_since_checkpoint >= CHECKPOINT_BYTES {
             self.write_checkpoint(cx);
@@ -214,6 +244,7 @@ impl PartitionLog {
         self.write_storage_op(cx, StorageOp::DeleteMeta { key: self.checkpoint_key(offset) });
     }
 
+    /// The stored form of the log's present state.
     fn encode_checkpoint(&self) -> Bytes {
         let fingerprint = self.last_batch.unwrap_or(BatchFingerprint { base_offset: -1, leader_epoch: -1, crc: 0 });
         let mut to = BytesMut::new();
@@ -236,6 +267,7 @@ impl PartitionLog {
         format!("{}{offset:020}", self.checkpoint_key_prefix())
     }
 
+    /// The offsets of the stored checkpoints, ascending.
     fn list_checkpoint_offsets(&self, read: &dyn LogReader) -> Vec<i64> {
         let prefix = self.checkpoint_key_prefix();
         let offset_of = |key: &String| key.strip_prefix(&prefix)?.parse().ok();
@@ -260,18 +292,19 @@ impl PartitionLog {
         Ok(None)
     }
 
+    /// Whether the log still has the batch after which a checkpoint was written, as far as that can be known.
     fn is_valid_checkpoint(
         &self,
         read: &dyn LogReader,
         checkpoint: &LogRecoveryCheckpoint,
     ) -> Result<bool, LogReadError> {
-        match checkpoint.last_batch {
-            // The batch before the checkpoint may be deleted by retention.
-            Some(fingerprint) if fingerprint.base_offset >= self.start_offset => Ok(self
-                .batch_header_at(read, fingerprint.base_offset)?
-                .is_some_and(|header| BatchFingerprint::from_header(&header) == fingerprint)),
-            _ => Ok(true),
-        }
+        // The batch before the checkpoint may be deleted by retention.
+        let Some(fingerprint) = checkpoint.last_batch.filter(|last| last.base_offset >= self.start_offset) else {
+            return Ok(true);
+        };
+
+        let header = self.batch_header_at(read, fingerprint.base_offset)?;
+        Ok(header.is_some_and(|header| BatchFingerprint::from_header(&header) == fingerprint))
     }
 }
 

@@ -21,15 +21,18 @@ impl PartitionLog {
         true
     }
 
+    /// Deletes the records below an offset within the log, with what is known of them. Emits no event.
     pub(super) fn set_start_offset(&mut self, cx: &mut Ctx<'_>, start_offset: i64) {
         assert!((self.start_offset..=self.end_offset).contains(&start_offset), "a log start within the log");
         if !self.producers.is_empty() {
             // Producers are remembered longer than their batches: their state must not depend on deleted ones.
             self.checkpoint_if_changed(cx);
         }
+
         self.write_storage_op(cx, StorageOp::Trim { log: self.id, start_offset });
         self.start_offset = start_offset;
         self.persisted_end = self.persisted_end.max(start_offset);
+
         let epochs_changed = self.epochs.truncate_from_start(start_offset);
         self.write_epochs(cx, epochs_changed);
         self.segments.truncate_from_start(start_offset);
@@ -51,15 +54,18 @@ impl PartitionLog {
         if !config.cleanup_delete {
             return None;
         }
-        let due = self.deletable_segment_count(cx.wall.0, high_watermark, config);
-        if due == 0 {
+
+        let deletable = self.deletable_segment_count(cx.wall.0, high_watermark, config);
+        if deletable == 0 {
             return None;
         }
-        if due == self.segments.as_slice().len() {
+
+        // A log always has an active segment.
+        if deletable == self.segments.as_slice().len() {
             self.segments.roll(self.end_offset);
             self.write_checkpoint(cx);
         }
-        let start_offset = self.segments.as_slice()[due].base_offset;
+        let start_offset = self.segments.as_slice()[deletable].base_offset;
         self.advance_start_offset(cx, start_offset).then_some(start_offset)
     }
 
@@ -69,14 +75,17 @@ impl PartitionLog {
         if !config.cleanup_delete || self.start_offset == self.end_offset {
             return None;
         }
+
         // Segments are deleted in order, so the first one decides.
         let first = self.segments.as_slice().first().expect("a log has a segment");
         let excess = config.retention_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
         if excess > 0 && excess >= first.size_bytes {
+            // It is due by its size, at any time.
             return Some(i64::MIN);
         }
-        let limit = i64::try_from(config.retention_ms?).unwrap_or(i64::MAX);
-        Some(first.retention_timestamp()?.saturating_add(limit).saturating_add(1))
+
+        let retention_ms = i64::try_from(config.retention_ms?).unwrap_or(i64::MAX);
+        Some(first.retention_timestamp()?.saturating_add(retention_ms).saturating_add(1))
     }
 
     /// The number of segments to delete, from the first on.
@@ -86,6 +95,7 @@ impl PartitionLog {
         // The bytes to delete by size. Segments that are deleted by time count too, because Kafka deletes by time
         // first.
         let mut excess = config.retention_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit));
+
         for (index, segment) in segments.iter().enumerate() {
             let end_offset = segments.get(index + 1).map_or(self.end_offset, |next| next.base_offset);
             let too_old = retention_ms
@@ -94,6 +104,7 @@ impl PartitionLog {
             let too_large = excess >= segment.size_bytes && excess > 0;
             // Compaction can leave an empty segment, which is deleted like any other.
             let is_unwritten = segment.size_bytes == 0 && index + 1 == segments.len();
+
             if is_unwritten || end_offset > high_watermark || !(too_old || too_large) {
                 return index;
             }

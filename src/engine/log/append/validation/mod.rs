@@ -49,8 +49,11 @@ pub(super) fn validate_and_correct_batch(
 ) -> Result<(), AppendError> {
     let header = batch.header;
     check_header(&header, config)?;
+
     let is_compressed = header.compression_number() != Compression::None.number();
-    let max_timestamp = if is_compressed && !config.validates_compressed_records && !config.cleanup_compact {
+    // A compacted topic needs a key in each record, so its records are always read.
+    let trusts_records = is_compressed && !config.validates_compressed_records && !config.cleanup_compact;
+    let max_timestamp = if trusts_records {
         check_header_timestamps(&header, wall, config)?;
         header.max_timestamp
     } else {
@@ -60,6 +63,7 @@ pub(super) fn validate_and_correct_batch(
         }
         summary.max_timestamp
     };
+
     // With LogAppendTime the leader replaces the timestamps.
     if config.message_timestamp_type == TimestampType::CreateTime {
         *batch = batch.clone().with_create_time(max_timestamp);
@@ -67,6 +71,7 @@ pub(super) fn validate_and_correct_batch(
     Ok(())
 }
 
+/// The rules for the header of a client's batch.
 fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), AppendError> {
     if header.is_control() {
         return invalid_record("clients may not write control records");
@@ -77,6 +82,7 @@ fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), Append
     if header.is_transactional() && !header.has_producer_id() {
         return invalid_record("a transactional batch needs a producer id");
     }
+
     // Kafka accepts this timestamp type if the header has a timestamp and the topic uses CreateTime.
     let uses_create_time = config.message_timestamp_type == TimestampType::CreateTime && header.max_timestamp != -1;
     if header.is_log_append_time() && !uses_create_time {
@@ -94,11 +100,14 @@ struct ValidatedBatchInfo {
     has_sequential_offsets: bool,
 }
 
+/// Checks each record of a batch. The error lists the invalid ones, and its code is `INVALID_TIMESTAMP` if any of them
+/// has that.
 fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<ValidatedBatchInfo, AppendError> {
     let mut summary = ValidatedBatchInfo { max_timestamp: -1, has_sequential_offsets: true };
     let mut index = 0;
     let mut errors = Vec::new();
     let mut code = ErrorCode::InvalidRecord;
+
     records::scan_records(batch, |record| {
         summary.has_sequential_offsets &= record.offset_delta == index;
         summary.max_timestamp = summary.max_timestamp.max(record.timestamp);
@@ -112,12 +121,14 @@ fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Resu
         if errors.len() < RECORD_ERRORS_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })
     .map_err(to_append_error)?;
+
     match errors.first() {
         None => Ok(summary),
         Some(first) => Err(AppendError { code, message: first.message.clone(), record_errors: errors }),
     }
 }
 
+/// Checks the key and the timestamp of a record. The error has a code and its message.
 fn check_record(
     record: &ValidatedRecordSummary,
     wall: WallTime,
@@ -134,13 +145,13 @@ fn check_timestamp(timestamp: i64, wall: WallTime, config: &TopicConfig) -> Resu
     if timestamp == -1 || config.message_timestamp_type == TimestampType::LogAppendTime {
         return Ok(());
     }
-    let allowed = |limit_ms: u64| i64::try_from(limit_ms).unwrap_or(i64::MAX);
-    let is_too_old = wall.0.saturating_sub(timestamp) > allowed(config.timestamp_before_max_ms);
-    let is_too_new = timestamp.saturating_sub(wall.0) > allowed(config.timestamp_after_max_ms);
-    match is_too_old || is_too_new {
-        true => Err(format!("the timestamp {timestamp} is too far from the broker's time {}", wall.0)),
-        false => Ok(()),
+    let to_signed = |limit_ms: u64| i64::try_from(limit_ms).unwrap_or(i64::MAX);
+    let is_too_old = wall.0.saturating_sub(timestamp) > to_signed(config.timestamp_before_max_ms);
+    let is_too_new = timestamp.saturating_sub(wall.0) > to_signed(config.timestamp_after_max_ms);
+    if is_too_old || is_too_new {
+        return Err(format!("the timestamp {timestamp} is too far from the broker's time {}", wall.0));
     }
+    Ok(())
 }
 
 /// Checks the header's timestamps when the records are not checked.
