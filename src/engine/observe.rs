@@ -397,6 +397,8 @@ pub struct ReplicaStateReport {
     pub last_stable_offset: i64,
     /// The size of the log, in bytes.
     pub size_bytes: u64,
+    /// The newest leader epochs of the log with their first offsets, the oldest first. Empty if they are not known.
+    pub epochs: Vec<(i32, i64)>,
     /// As the leader: the ISR that the controller has confirmed.
     pub isr: Vec<BrokerId>,
     /// As the leader: the ISR with requested additions (Kafka's maximal ISR).

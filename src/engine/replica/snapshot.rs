@@ -3,6 +3,7 @@
 use super::ReplicaManager;
 use super::partition::ReplicaRoleState;
 use crate::io::{Ctx, LogReader};
+use crate::log::PartitionLog;
 use crate::observe::{
     BrokerSnapshotScope, LeaderLogCleanupProgress, PartitionOffsetRange, ReplicaLogOutline, ReplicaRole,
     ReplicaStateReport,
@@ -16,9 +17,15 @@ use std::ops::ControlFlow;
 const DETAIL_BATCHES_MAX: usize = 400;
 /// The most bytes that it scans, so that it costs no more than a fetch.
 const DETAIL_BYTES_MAX: usize = 16 << 20;
-/// The most leader epochs in it.
+/// The most leader epochs in it, and in the report of a replica.
 const DETAIL_EPOCHS_MAX: usize = 64;
 const DETAIL_PRODUCERS_MAX: usize = 64;
+
+/// The newest leader epochs of a log with their first offsets, the oldest first.
+fn newest_epochs(log: &PartitionLog) -> Vec<(i32, i64)> {
+    let omitted = log.epochs().count().saturating_sub(DETAIL_EPOCHS_MAX);
+    log.epochs().skip(omitted).collect()
+}
 
 impl ReplicaManager {
     /// The state of all replicas within a scope.
@@ -61,13 +68,12 @@ impl ReplicaManager {
         });
         producers.truncate(DETAIL_PRODUCERS_MAX);
 
-        let epochs: Vec<(i32, i64)> = log.epochs().collect();
         Some(ReplicaLogOutline {
             partition: range.partition,
             last_stable_offset: log.last_stable_offset(replica.high_watermark),
             from: range.from,
             batches,
-            epochs: epochs[epochs.len().saturating_sub(DETAIL_EPOCHS_MAX)..].to_vec(),
+            epochs: newest_epochs(log),
             producers,
             producer_count,
         })
@@ -103,6 +109,7 @@ impl ReplicaManager {
             high_watermark: replica.high_watermark,
             last_stable_offset: replica.log.last_stable_offset(replica.high_watermark),
             size_bytes: replica.log.size_bytes(),
+            epochs: newest_epochs(&replica.log),
             isr: leader.map(|leader| leader.isr.clone()).unwrap_or_default(),
             maximal_isr: leader.map(|leader| leader.maximal_isr()).unwrap_or_default(),
             stalled_since: leader.and_then(|leader| leader.stalled_since),

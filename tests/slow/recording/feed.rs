@@ -102,6 +102,7 @@ impl SnapshotFeed {
                 high_watermark: (end - 3).max(0),
                 last_stable_offset: end,
                 size_bytes: end.unsigned_abs() * 100,
+                epochs: Vec::new(),
                 isr: state.isr.clone(),
                 maximal_isr: state.isr.clone(),
                 stalled_since: None,

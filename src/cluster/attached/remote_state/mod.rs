@@ -576,6 +576,7 @@ impl PolledClusterState {
             high_watermark,
             last_stable_offset: high_watermark,
             size_bytes: log.size_bytes.unwrap_or(0),
+            epochs: Vec::new(),
             isr: state.isr.clone(),
             maximal_isr: state.isr.clone(),
             stalled_since: stalled.map(Instant::from_millis),

@@ -168,6 +168,7 @@ impl FakeHost {
                 high_watermark: committed,
                 last_stable_offset: committed,
                 size_bytes: 100,
+                epochs: Vec::new(),
                 isr: state.isr.clone(),
                 maximal_isr: state.isr.clone(),
                 stalled_since: self.stalled.get(&partition).filter(|_| leads).map(|at| Instant::from_millis(*at)),
