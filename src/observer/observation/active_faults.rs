@@ -143,6 +143,7 @@ impl ObservedFaults {
     /// Sets the faults and the traffic of links.
     pub(crate) fn set_links(&mut self, reports: Vec<NetworkLinkReport>, at_ms: u64) {
         let mut before = std::mem::take(&mut self.links);
+
         for report in reports {
             let (mut messages, mut bytes) =
                 before.remove(&report.link).map(|observed| (observed.messages, observed.bytes)).unwrap_or_default();

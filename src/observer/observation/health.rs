@@ -4,13 +4,11 @@
 
 use super::Observer;
 use crate::observation::ObservedClusterInfo;
-use crate::observation::brokers::BrokerCardReader;
-use crate::observation::brokers::ObservedBrokers;
-use crate::observation::brokers::QuorumReader;
+use crate::observation::broker::ObservedBroker;
 use crate::observation::brokers::controller::ObservedController;
+use crate::observation::brokers::{BrokerCardReader, ObservedBrokers, QuorumReader};
 use crate::observation::clients::ClientReader;
-use crate::observation::diagnosis::BrokerIoAnomalyDetector;
-use crate::observation::diagnosis::Diagnoser;
+use crate::observation::diagnosis::{BrokerIoAnomalyDetector, Diagnoser};
 use crate::observation::groups::ObservedGroups;
 use crate::observation::host_info::HostInfo;
 use crate::observation::ledger::ObservedLedger;
@@ -22,10 +20,11 @@ use kafkarium_command::Acks;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{PartitionElectionReason, ReplicaRole};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::ClusterTime;
 use kafkarium_view::assessment::{Finding, assess};
+use kafkarium_view::ledger::AckedRecordLoss;
 use kafkarium_view::{
-    BrokerCatchUpView, BrokerState, ClusterView, HealthSummary, LostRecords, PartitionName, StaleLeader,
+    BrokerCatchUpView, BrokerState, ClusterTime, ClusterView, HealthSummary, LostRecords, OutageSummary, PartitionName,
+    StaleLeader,
 };
 
 /// How long a loss that is over still counts as recent, in milliseconds.
@@ -95,62 +94,72 @@ impl<'a> HealthReader<'a> {
         })
     }
 
+    /// A fenced broker that still acts as the leader of a partition that has another one.
     fn stale_leader(&self) -> Option<StaleLeader> {
-        let is_fenced = |id: &BrokerId| self.brokers.get(*id).is_some_and(|broker| broker.state == BrokerState::Fenced);
+        let is_fenced = |id: BrokerId| self.brokers.get(id).is_some_and(|broker| broker.state == BrokerState::Fenced);
         // The brokers of an attached cluster do not report their roles.
-        self.brokers.ids().find(|id| !self.is_attached && is_fenced(id))?;
-        self.partitions
-            .worst_first()
-            .filter(|one| one.counted.leader.is_some() && self.time.at_ms >= one.leader_since_ms + METADATA_DELAY_MS)
-            .find_map(|partition| {
-                let stale = partition.replica_reports.iter().find(|report| {
-                    report.role == ReplicaRole::Leader
-                        && is_fenced(&report.broker)
-                        && partition.state.replicas.contains(&report.broker)
-                        && partition.state.leader != Some(report.broker)
-                })?;
-                Some(StaleLeader { name: partition.name.clone(), broker: stale.broker })
-            })
+        if self.is_attached || !self.brokers.ids().any(is_fenced) {
+            return None;
+        }
+
+        for partition in self.partitions.worst_first() {
+            if partition.counted.leader.is_none() || self.time.at_ms < partition.leader_since_ms + METADATA_DELAY_MS {
+                continue;
+            }
+            let stale = partition.replica_reports.iter().find(|report| {
+                report.role == ReplicaRole::Leader
+                    && is_fenced(report.broker)
+                    && partition.state.replicas.contains(&report.broker)
+                    && partition.state.leader != Some(report.broker)
+            });
+            if let Some(stale) = stale {
+                return Some(StaleLeader { name: partition.name.clone(), broker: stale.broker });
+            }
+        }
+        None
     }
 
+    /// The recent outage that matters most: one that still lasts first, then that of a broker before a controller's, then the newest.
+    fn last_outage(&self) -> Option<OutageSummary> {
+        let outages = self.brokers.iter().filter_map(|broker| Some((broker, broker.outage.as_ref()?)));
+        let recent = outages.filter(|(_, outage)| {
+            outage.back_at_ms.is_none_or(|back_ms| self.time.at_ms.saturating_sub(back_ms) < RECENT_MS)
+        });
+        let (broker, _) = recent
+            .max_by_key(|(broker, outage)| (outage.back_at_ms.is_none(), !broker.is_controller_only, outage.at_ms))?;
+
+        let can_predict_fencing = self.controller.can_predict_fencing(self.is_attached);
+        broker.outage_summary(self.setup.cluster.broker_session_timeout_ms, can_predict_fencing)
+    }
+
+    /// The progress of a broker that is back from an outage; `None` if it has nothing to fetch, or cannot.
+    fn catch_up_progress(&self, broker: &ObservedBroker) -> Option<BrokerCatchUpView> {
+        if !broker.is_back || broker.state != BrokerState::Running {
+            return None;
+        }
+        self.partitions.find_to_catch_up(broker.id, self.io, self.is_attached)?;
+
+        // Replicas of internal topics are only counted when no others are left.
+        let counts = self.partitions.broker_partition_counts(broker.id);
+        let internal = self.partitions.internal_counts().brokers.get(&broker.id).map_or(0, |counts| counts.out_of_sync);
+        let replicas = if counts.lagging > internal { counts.lagging - internal } else { internal };
+        (replicas > 0).then_some(BrokerCatchUpView {
+            broker: broker.id,
+            replicas,
+            records: counts.lagging_records,
+            truncated: broker.truncated_records,
+        })
+    }
+
+    /// Everything but the lagging group, which depends on the groups in view.
     pub(super) fn health_summary(&self) -> HealthSummary {
-        let now_ms = self.time.at_ms;
-        let session_timeout_ms = self.setup.cluster.broker_session_timeout_ms;
-        let losses = self.brokers.iter().filter(|broker| {
-            let loss = broker.outage.as_ref();
-            loss.is_some_and(|loss| loss.back_at_ms.is_none_or(|back| now_ms.saturating_sub(back) < RECENT_MS))
-        });
-        // Brokers that are still lost come before those that are back.
-        let latest = losses.max_by_key(|broker| {
-            broker
-                .outage
-                .as_ref()
-                .map(|loss| (loss.back_at_ms.is_none(), !broker.is_controller_only, loss.at_ms))
-                .unwrap_or_default()
-        });
-        let back = self.brokers.iter().filter(|broker| broker.is_back && broker.state == BrokerState::Running);
-        let catching_up = back.filter_map(|broker| {
-            self.partitions.find_to_catch_up(broker.id, self.io, self.is_attached)?;
-            let share = self.partitions.broker_partition_counts(broker.id);
-            let internal =
-                self.partitions.internal_counts().brokers.get(&broker.id).map_or(0, |counts| counts.out_of_sync);
-            let replicas = if share.lagging > internal { share.lagging - internal } else { internal };
-            (replicas > 0).then_some(BrokerCatchUpView {
-                broker: broker.id,
-                replicas,
-                records: share.lagging_records,
-                truncated: broker.truncated_records,
-            })
-        });
         HealthSummary {
-            last_outage: latest.and_then(|broker| {
-                broker.outage_summary(session_timeout_ms, self.controller.can_predict_fencing(self.is_attached))
-            }),
-            catching_up: catching_up.collect(),
+            last_outage: self.last_outage(),
+            catching_up: self.brokers.iter().filter_map(|broker| self.catch_up_progress(broker)).collect(),
             worst: self.partitions.worst_per_severity(self.liveness),
             no_controller_since_ms: self.controller.missing_since_ms(),
             election: self.quorum.quorum_outage(),
-            stuck: self.groups.longest_stuck(now_ms, &self.clients.group_lookups()),
+            stuck: self.groups.longest_stuck(self.time.at_ms, &self.clients.group_lookups()),
             lost: self.lost_records(),
             disk: self.brokers.disk_losses().view(self.partitions, self.time.at_ms),
             diagnoses: self.diagnoser.all_diagnoses(),
@@ -176,13 +185,14 @@ impl<'a> HealthReader<'a> {
     }
 
     /// The rule of Kafka that allows the loss.
-    fn describe_loss_cause(&self, loss: &kafkarium_view::ledger::AckedRecordLoss) -> String {
+    fn describe_loss_cause(&self, loss: &AckedRecordLoss) -> String {
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
         let reason = partition.and_then(|partition| partition.election).map(|(_, reason)| reason);
         let power_was_lost = self
             .brokers
             .iter()
             .any(|broker| broker.outage.as_ref().is_some_and(|loss| loss.state == BrokerState::PowerLost));
+
         match (reason, loss.acks) {
             (Some(PartitionElectionReason::Unclean), _) => "a leader was elected out of sync",
             (Some(PartitionElectionReason::LastKnownLeader), _) => "the last known leader came back without them",

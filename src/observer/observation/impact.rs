@@ -20,9 +20,8 @@ use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{BrokerSelector, Command, DiskFaultCommand, parse_line};
 use kafkarium_faults::{CLIENTS, Link, LinkFaults};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::ClusterTime;
 use kafkarium_view::{
-    CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultKind, FaultsScreenDataRequest,
+    ClusterTime, CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultKind, FaultsScreenDataRequest,
     FaultsScreenDataResponse, LinkReplicationStats, LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
 };
 use std::time::Duration;
@@ -108,7 +107,9 @@ impl<'a> FaultImpactReader<'a> {
         };
         let effect = self.forecaster.predict_effect(&command);
         let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
-        let kind = match &command {
+
+        // A command that takes brokers down gets a list of effects, and any other its short prediction.
+        let outage = match &command {
             Command::Kill { who: selector }
             | Command::Disk(DiskFaultCommand::Full { who: selector } | DiskFaultCommand::Fail { who: selector })
             | Command::Wipe { who: selector } => Some((selector, BrokerOutageCause::Killed)),
@@ -119,9 +120,9 @@ impl<'a> FaultImpactReader<'a> {
             }
             _ => None,
         };
-        let down = kind.and_then(|(selector, kind)| Some((self.resolve_live_brokers(selector)?, kind)));
+        let down = outage.and_then(|(selector, cause)| Some((self.resolve_live_brokers(selector)?, cause)));
         match (down, effect) {
-            (Some((down, kind)), _) if !is_refused => self.outage_impact_items(&down, kind),
+            (Some((down, cause)), _) if !is_refused => self.outage_impact_items(&down, cause),
             (_, Some(effect)) => vec![impact_item(PredictedFaultEffectKind::Other(effect.severity), None, effect.text)],
             (_, None) => vec![impact_item(PredictedFaultEffectKind::Unknown, None, "not known")],
         }
@@ -134,13 +135,14 @@ impl<'a> FaultImpactReader<'a> {
         (!brokers.iter().any(is_down)).then_some(brokers)
     }
 
-    fn outage_impact_items(&self, down: &[BrokerId], kind: BrokerOutageCause) -> Vec<CommandForecastItem> {
+    fn outage_impact_items(&self, down: &[BrokerId], cause: BrokerOutageCause) -> Vec<CommandForecastItem> {
         let impact = self.forecaster.outage_impact(down);
-        let mut points = partition_impact_items(&impact, kind);
-        points.extend(self.quorum_impact_item(down));
-        match kind {
+        let mut items = partition_impact_items(&impact, cause);
+        items.extend(self.quorum_impact_item(down));
+
+        match cause {
             BrokerOutageCause::PowerLoss => {
-                points.push(impact_item(
+                items.push(impact_item(
                     PredictedFaultEffectKind::Unknown,
                     None,
                     "data that it has not synced is lost; the amount is unknown",
@@ -149,28 +151,31 @@ impl<'a> FaultImpactReader<'a> {
             BrokerOutageCause::Suspended => {
                 let session = Duration::from_millis(self.setup.cluster.broker_session_timeout_ms);
                 let text = format!("no broker notices: it is fenced after {}", format_duration_arg(session));
-                points.push(impact_item(PredictedFaultEffectKind::Other(CommandEffectSeverity::Notice), None, text));
+                items.push(impact_item(PredictedFaultEffectKind::Other(CommandEffectSeverity::Notice), None, text));
             }
             BrokerOutageCause::Killed | BrokerOutageCause::ControlledShutdown => {}
         }
-        points.extend(self.missing_data_items(down, &impact));
-        if points.is_empty() {
-            points.push(impact_item(
+
+        items.extend(self.missing_data_items(down, &impact));
+        if items.is_empty() {
+            items.push(impact_item(
                 PredictedFaultEffectKind::Other(CommandEffectSeverity::Harmless),
                 None,
                 "no partition needs it",
             ));
         }
-        points
+        items
     }
 
     fn quorum_impact_item(&self, down: &[BrokerId]) -> Option<CommandForecastItem> {
         let (up, voters, needed) = self.forecaster.voter_counts_without(down);
-        let had_quorum = self.forecaster.voter_counts_without(&[]).0 >= needed;
+        let (up_now, ..) = self.forecaster.voter_counts_without(&[]);
+        let had_quorum = up_now >= needed;
         if had_quorum && up < needed && voters > 0 {
             let text = format!("no controller: quorum keeps {up} of {voters}");
             return Some(impact_item(PredictedFaultEffectKind::NoQuorum, None, text));
         }
+
         let moves = self.controller.active().is_some_and(|controller| down.contains(&controller));
         moves.then(|| {
             impact_item(PredictedFaultEffectKind::Quorum, None, format!("controller moves; {up} of {voters} voters up"))
@@ -182,14 +187,16 @@ impl<'a> FaultImpactReader<'a> {
         if self.metadata.source().is_none() {
             return vec![impact_item(PredictedFaultEffectKind::Unknown, None, "not known: no broker has reported yet")];
         }
-        let mut points = Vec::new();
+
+        let mut items = Vec::new();
         if impact.unreported > 0 {
             let text = format!(
                 "{} of which it has reported nothing: not known",
                 format_partition_phrase(impact.unreported, "", "").trim_end()
             );
-            points.push(impact_item(PredictedFaultEffectKind::Unknown, impact.unreported as u64, text));
+            items.push(impact_item(PredictedFaultEffectKind::Unknown, impact.unreported as u64, text));
         }
+
         for broker in down.iter().filter_map(|id| self.brokers.get(*id)) {
             let age_ms = self.time.at_ms.saturating_sub(broker.snapshot_at_ms);
             if age_ms > FRESH_MS {
@@ -198,52 +205,63 @@ impl<'a> FaultImpactReader<'a> {
                     broker.id,
                     format_duration_arg(Duration::from_secs(age_ms / 1_000))
                 );
-                points.push(impact_item(PredictedFaultEffectKind::Unknown, None, text));
+                items.push(impact_item(PredictedFaultEffectKind::Unknown, None, text));
             }
         }
-        points
+        items
     }
 
-    fn link_view(&self, (from, to): Link) -> NetworkLinkView {
-        let report = self.faults.link_report((from, to));
+    fn link_view(&self, link: Link) -> NetworkLinkView {
+        let (from, to) = link;
+        let report = self.faults.link_report(link);
         let faults = report.map_or(LinkFaults::default(), |report| report.faults);
-        let acting = self.faults.active().iter().filter(|fault| fault.links.contains(&(from, to)));
-        let since_ms = acting.clone().map(|fault| fault.since_ms).min();
         let copies = self.link_replication_stats(from, to);
-        let reverse = self.link_replication_stats(to, from);
-        // The plan of a simulation can cut links too: only the list of faults has those.
-        let stops = |link: Link| {
-            let of_link = self.faults.active().iter().filter(move |fault| fault.links.contains(&link));
-            let is_cut = of_link.clone().any(|fault| fault.kind == FaultKind::LinkCut);
-            let is_held = self.faults.link_report(link).is_some_and(|report| report.faults.is_held);
-            (is_cut || is_held).then(|| of_link.map(|fault| fault.since_ms).min()).flatten()
-        };
-        let is_copied = copies.in_sync > 0 || reverse.in_sync > 0;
-        let stopped_ms = [stops((from, to)), stops((to, from))].into_iter().flatten().min().filter(|_| is_copied);
+        let reverse_copies = self.link_replication_stats(to, from);
+
+        // A fetch needs both directions, so a follower leaves the ISR if either one has stopped.
+        let has_replicas_in_sync = copies.in_sync > 0 || reverse_copies.in_sync > 0;
+        let stopped_ms = [link, (to, from)].into_iter().filter_map(|link| self.stopped_since_ms(link)).min();
         let lag_time_max_ms = self.setup.cluster.replica_lag_time_max_ms;
-        let is_cut = acting.clone().any(|fault| fault.kind == FaultKind::LinkCut);
+        let leaves_isr_at_ms = stopped_ms.filter(|_| has_replicas_in_sync).map(|since_ms| since_ms + lag_time_max_ms);
+
         NetworkLinkView {
-            ends: (from, to),
-            faults: LinkFaults { is_cut: faults.is_cut || is_cut, ..faults },
+            ends: link,
+            faults: LinkFaults { is_cut: faults.is_cut || self.has_cut_fault(link), ..faults },
             held: report.map_or(0, |report| report.held),
-            since_ms,
+            since_ms: self.faulty_since_ms(link),
             lost: report.map_or(0, |report| report.lost),
-            traffic: self.link_traffic((from, to)),
+            traffic: self.link_traffic(link),
             copies,
-            reverse_copies: reverse,
+            reverse_copies,
             from_controller: self.controller.active() == Some(from),
             to_controller: self.controller.active() == Some(to),
-            leaves_isr_at_ms: stopped_ms.map(|since| since + lag_time_max_ms),
+            leaves_isr_at_ms,
             lag_time_max_ms,
         }
+    }
+
+    /// The plan of a simulation can cut links too: only the list of faults has those, and not the report of the link.
+    fn has_cut_fault(&self, link: Link) -> bool {
+        self.faults.active().iter().any(|fault| fault.kind == FaultKind::LinkCut && fault.links.contains(&link))
+    }
+
+    /// The start of the oldest active fault of a link.
+    fn faulty_since_ms(&self, link: Link) -> Option<u64> {
+        self.faults.active().iter().filter(|fault| fault.links.contains(&link)).map(|fault| fault.since_ms).min()
+    }
+
+    /// The same, if the link is cut or holds its messages.
+    fn stopped_since_ms(&self, link: Link) -> Option<u64> {
+        let is_held = self.faults.link_report(link).is_some_and(|report| report.faults.is_held);
+        self.faulty_since_ms(link).filter(|_| is_held || self.has_cut_fault(link))
     }
 
     /// The traffic of a link, if its host counts it. The bytes of clients come from the brokers.
     fn link_traffic(&self, link: Link) -> Option<LinkTraffic> {
         let rates = |id: BrokerId| self.brokers.get(id).map(ObservedBroker::byte_rates);
         let of_clients = match link {
-            (CLIENTS, broker) => rates(broker).map(|(bytes_in, _)| bytes_in),
-            (broker, CLIENTS) => rates(broker).map(|(_, bytes_out)| bytes_out),
+            (CLIENTS, broker) => rates(broker).map(|rates| rates.in_per_s),
+            (broker, CLIENTS) => rates(broker).map(|rates| rates.out_per_s),
             _ => None,
         };
         if let Some(bytes) = of_clients {
@@ -258,6 +276,7 @@ impl<'a> FaultImpactReader<'a> {
         if leader == CLIENTS || follower == CLIENTS {
             return copies;
         }
+
         for partition in self.partitions.iter() {
             let state = &partition.state;
             if state.leader != Some(leader) || !state.replicas.contains(&follower) {
@@ -265,57 +284,62 @@ impl<'a> FaultImpactReader<'a> {
             }
             copies.partitions += 1;
             copies.in_sync += u32::from(state.isr.contains(&follower));
-            copies.behind += partition.replica_lag_and_divergence(follower).0;
+            copies.behind += partition.replica_lag(follower);
         }
         copies
     }
 }
 
-fn partition_impact_items(impact: &OutageForecast, kind: BrokerOutageCause) -> Vec<CommandForecastItem> {
-    let mut points = Vec::new();
-    let until = if kind == BrokerOutageCause::ControlledShutdown { " until it is back" } else { "" };
+fn partition_impact_items(impact: &OutageForecast, cause: BrokerOutageCause) -> Vec<CommandForecastItem> {
+    let mut items = Vec::new();
+    let until = if cause == BrokerOutageCause::ControlledShutdown { " until it is back" } else { "" };
+
     if impact.moved > 0 {
-        let text = match kind {
+        let text = match cause {
             BrokerOutageCause::ControlledShutdown => {
                 format_partition_phrase(impact.moved, "moves its leader first", "move their leaders first")
             }
             _ => format_partition_phrase(impact.moved, "gets a new leader", "get a new leader"),
         };
-        points.push(impact_item(PredictedFaultEffectKind::NewLeader, impact.moved as u64, text));
+        items.push(impact_item(PredictedFaultEffectKind::NewLeader, impact.moved as u64, text));
     }
+
     if !impact.leaderless.is_empty() {
         let count = impact.leaderless.len();
         let text = format_partition_phrase(count, "loses its last in-sync replica", "lose their last in-sync replica");
-        points.push(impact_item(
+        items.push(impact_item(
             PredictedFaultEffectKind::Offline,
             count as u64,
             format!("{text}{}", format_names_suffix(&impact.leaderless)),
         ));
     }
+
     if !impact.below_min_isr.is_empty() {
         let count = impact.below_min_isr.len();
         let text = format_partition_phrase(count, "drops below min ISR", "drop below min ISR");
-        points.push(impact_item(
+        items.push(impact_item(
             PredictedFaultEffectKind::BelowMin,
             count as u64,
             format!("{text}: writes refused{until}"),
         ));
     }
+
     if impact.fewer_in_sync > 0 {
         let text = format_partition_phrase(impact.fewer_in_sync, "is", "are");
-        points.push(impact_item(
+        items.push(impact_item(
             PredictedFaultEffectKind::FewerReplicas,
             impact.fewer_in_sync as u64,
             format!("{text} under-replicated{until}"),
         ));
     }
-    if impact.at_risk > 0 && kind != BrokerOutageCause::ControlledShutdown {
+
+    if impact.at_risk > 0 && cause != BrokerOutageCause::ControlledShutdown {
         let text = if impact.at_risk == 1 {
             "record not replicated yet: at risk"
         } else {
             "records not replicated yet: at risk"
         };
-        points.push(impact_item(PredictedFaultEffectKind::AtRisk, impact.at_risk, text));
+        items.push(impact_item(PredictedFaultEffectKind::AtRisk, impact.at_risk, text));
     }
-    points
+    items
 }

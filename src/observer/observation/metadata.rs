@@ -107,6 +107,7 @@ impl ObservedMetadata {
         let found = |name: &&String| name.contains(containing);
         let own = self.image.topic_ids.keys().filter(|name| !is_internal(name));
         let internal = self.image.topic_ids.keys().filter(|name| is_internal(name));
+
         let summary = |name: &String| {
             let partitions = self.image.topic_by_name(name).map(|topic| &topic.partitions);
             let replicas =

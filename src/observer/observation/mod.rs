@@ -80,13 +80,12 @@ pub use kafkarium_view::ClusterTime;
 pub use recording::{file, recorder};
 pub use timeline::HostEventDescription;
 
-use brokers::{broker, disk_loss};
+use brokers::{ObservedBrokers, broker, disk_loss};
 use clients::coordinators;
 use events::{describe, event_ring, metadata_text};
-use partitions::{detail, partition, topics};
+use partitions::{ObservedPartitions, detail, partition, topics};
 
 use active_faults::ObservedFaults;
-use brokers::ObservedBrokers;
 use brokers::controller::ObservedController;
 use changes::ChangeTracker;
 use clients::ObservedClients;
@@ -95,7 +94,6 @@ use detail::PartitionDetailTracker;
 use host_info::HostInfo;
 use ledger::ObservedLedger;
 use metadata::ObservedMetadata;
-use partitions::ObservedPartitions;
 use partitions::elections::ObservedElections;
 use rule_checks::RuleChecks;
 use snapshot_planner::SnapshotPlanner;

@@ -12,18 +12,18 @@ use super::clients::{AttachedGroupLag, ClientReader};
 use super::forecast::Forecaster;
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::config_table;
-use kafkarium_command::Command;
 use kafkarium_command::predicate::{
     ClusterMetric, ClusterPredicateValueSource, GroupPredicateValues, PartitionMetric, PipelinePredicateDirection,
     ReplicaListKind,
 };
-use kafkarium_command::{BrokerSelector, CommandCompletionSource, CompletionCandidate, PartitionArg, TopicCommand};
+use kafkarium_command::{
+    BrokerSelector, Command, CommandCompletionSource, CompletionCandidate, PartitionArg, TopicCommand,
+};
 use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::FaultId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{BrokerState, GroupState, PartitionSeverity, TopicSummary};
-use kafkarium_view::{ClusterTime, PredictedCommandEffect};
+use kafkarium_view::{BrokerState, ClusterTime, GroupState, PartitionSeverity, PredictedCommandEffect, TopicSummary};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -109,15 +109,10 @@ impl ClusterPredicateValueSource for Observer {
         })
     }
 
-    fn partition_metric(
-        &self,
-        measure: PartitionMetric,
-        partition: &PartitionArg,
-        on: Option<BrokerId>,
-    ) -> Option<i64> {
+    fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64> {
         let known = self.partitions.find(partition)?;
         let replica = || known.replica_report(on.or_else(|| known.reachable_leader(self.brokers.liveness()))?);
-        match (measure, on) {
+        match (metric, on) {
             (PartitionMetric::LeaderEpoch, None) => Some(i64::from(known.state.leader_epoch)),
             (PartitionMetric::LeaderEpoch, Some(_)) => Some(i64::from(replica()?.leader_epoch)),
             (PartitionMetric::HighWatermark, None) => known.high_watermark,
@@ -128,11 +123,13 @@ impl ClusterPredicateValueSource for Observer {
         }
     }
 
-    fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
+    fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64> {
         let totals = self.partitions.health_counts();
+        // After a gap in the events, the counts of records are unknown.
         let counts =
             || self.ledger.report().filter(|_| self.rules.unknown_since_ms().is_none()).map(|report| report.counts);
-        Some(match count {
+
+        Some(match metric {
             ClusterMetric::Alive => self.brokers.serving_count() as u64,
             ClusterMetric::UnderReplicated => u64::from(self.partitions.under_replicated_count()),
             ClusterMetric::Leaderless => u64::from(totals.no_leader),
@@ -182,7 +179,7 @@ impl ClusterPredicateValueSource for Observer {
 
 impl CommandCompletionSource for Observer {
     fn broker_candidates(&self) -> Vec<CompletionCandidate> {
-        let value = |broker: &ObservedBroker| {
+        let candidate = |broker: &ObservedBroker| {
             let leaders = self.partitions.broker_partition_counts(broker.id).leaders;
             let note = match &broker.state {
                 BrokerState::Running if broker.is_controller_only => "dedicated controller".to_owned(),
@@ -205,23 +202,23 @@ impl CommandCompletionSource for Observer {
         self.brokers
             .iter()
             .filter(|broker| !(broker.is_controller_only && self.host.is_attached()))
-            .map(value)
+            .map(candidate)
             .collect()
     }
 
     fn topic_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         let names = self.metadata.image().topic_ids.range(start.to_owned()..).map(|(name, _)| name);
-        let value = |name: &String| {
+        let candidate = |name: &String| {
             let partitions = self.metadata.image().topic_by_name(name).map_or(0, |topic| topic.partitions.len());
             let note = format!("{partitions} partition{}", if partitions == 1 { "" } else { "s" });
             CompletionCandidate { text: name.clone(), note, is_rejected: false }
         };
-        names.take_while(|name| name.starts_with(start)).take(VALUES_MAX).map(value).collect()
+        names.take_while(|name| name.starts_with(start)).take(VALUES_MAX).map(candidate).collect()
     }
 
     fn partition_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         let names = self.partitions.names_with_prefix(start).take(VALUES_MAX);
-        let value = |name: &kafkarium_view::PartitionName| {
+        let candidate = |name: &kafkarium_view::PartitionName| {
             let known = self.partitions.by_name(&name.topic, name.partition);
             let leader = known.and_then(|known| known.reachable_leader(self.brokers.liveness()));
             let is_stalled = known.is_some_and(|known| known.counted.severity == PartitionSeverity::Stalled);
@@ -232,11 +229,11 @@ impl CommandCompletionSource for Observer {
             };
             CompletionCandidate { text: name.to_string(), note, is_rejected: false }
         };
-        names.map(value).filter(|value| value.text.starts_with(start)).collect()
+        names.map(candidate).filter(|candidate| candidate.text.starts_with(start)).collect()
     }
 
     fn group_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
-        let word = |state: GroupState| match state {
+        let describe = |state: GroupState| match state {
             GroupState::Empty => "empty",
             GroupState::Stable => "stable",
             GroupState::NoCoordinator => "without a coordinator",
@@ -244,12 +241,12 @@ impl CommandCompletionSource for Observer {
                 "rebalancing"
             }
         };
-        let value = |(name, state): (&Arc<str>, GroupState)| CompletionCandidate {
+        let candidate = |(name, state): (&Arc<str>, GroupState)| CompletionCandidate {
             text: name.to_string(),
-            note: word(state).to_owned(),
+            note: describe(state).to_owned(),
             is_rejected: false,
         };
-        self.coordinators.groups().with_prefix(start).take(VALUES_MAX).map(value).collect()
+        self.coordinators.groups().with_prefix(start).take(VALUES_MAX).map(candidate).collect()
     }
 
     fn transactional_id_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
@@ -259,7 +256,7 @@ impl CommandCompletionSource for Observer {
     fn setting_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         let defs = config_table::TOPIC_CONFIGS.iter().chain(config_table::BROKER_CONFIGS);
         let names: BTreeSet<&str> = defs.map(|def| def.name).filter(|name| name.starts_with(start)).collect();
-        let value = |name: &str| CompletionCandidate { text: name.to_owned(), ..CompletionCandidate::default() };
-        names.into_iter().map(value).collect()
+        let candidate = |name: &str| CompletionCandidate { text: name.to_owned(), ..CompletionCandidate::default() };
+        names.into_iter().map(candidate).collect()
     }
 }

@@ -19,12 +19,11 @@ use crate::observation::partitions::elections::ObservedElections;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::ClusterTime;
 use kafkarium_view::cluster_api::{
     BrokerCounters, BrokerReport, ClusterReport, ClusterReportScope, CommittedOffsetReport, GroupMemberReport,
     GroupReport, PartitionReport, ReplicaReport, ReportItemSelection, group_state_name, partition_state_name,
 };
-use kafkarium_view::{BrokerState, GroupDetail, GroupPartitionView, PartitionName};
+use kafkarium_view::{BrokerState, ClusterTime, GroupDetail, GroupPartitionView, PartitionName};
 use std::sync::Arc;
 
 fn raw_broker_ids(brokers: &[BrokerId]) -> Vec<i32> {
@@ -71,12 +70,14 @@ impl<'a> ReportReader<'a> {
             ReportItemSelection::None => Vec::new(),
         };
         let partitions = names.iter().filter_map(|name| self.partitions.by_name(&name.topic, name.partition));
+
         let groups = match &scope.groups {
             ReportItemSelection::All => self.groups.names(usize::MAX),
             ReportItemSelection::One(group) => vec![Arc::from(group.as_str())],
             ReportItemSelection::None => Vec::new(),
         };
         let groups = groups.iter().filter_map(|name| self.groups.detail(name, &self.clients.group_lookups()));
+
         ClusterReport {
             at_ms: self.time.at_ms,
             controller: self.controller.active().map(|broker| broker.0),
@@ -95,40 +96,34 @@ impl<'a> ReportReader<'a> {
 
     /// The required content of a broker's snapshot. The lag of a group needs the ends of the partitions that it reads.
     pub(crate) fn snapshot_scope_for_report(&self, scope: &ClusterReportScope) -> BrokerSnapshotScope {
-        let of_topic = |name: &String| {
-            let topic = self.image.topic_by_name(name)?;
-            Some(topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)).collect())
-        };
-        let read = match &scope.groups {
-            // A group that was not seen yet may have committed offsets in any partition.
-            ReportItemSelection::One(group) => self
-                .groups
-                .committed_offsets(group)
-                .map(|_| self.clients.partitions_read_by(&[Arc::from(group.as_str())])),
+        // In all of these lists, `None` stands for all.
+        let groups: Option<Vec<Arc<str>>> = match &scope.groups {
             ReportItemSelection::All => None,
+            ReportItemSelection::One(group) => Some(vec![Arc::from(group.as_str())]),
             ReportItemSelection::None => Some(Vec::new()),
         };
-        let requested = match &scope.partitions {
+
+        // A group that was not seen yet may have committed offsets in any partition.
+        let known_groups = groups.as_ref().filter(|groups| groups.iter().all(|group| self.groups.contains(group)));
+        let read = known_groups.map(|groups| self.clients.partitions_read_by(groups));
+        let requested: Option<Vec<PartitionId>> = match &scope.partitions {
             ReportItemSelection::All => None,
-            ReportItemSelection::One(topic) => of_topic(topic),
+            ReportItemSelection::One(name) => self
+                .image
+                .topic_by_name(name)
+                .map(|topic| topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)).collect()),
             ReportItemSelection::None => Some(Vec::new()),
         };
-        BrokerSnapshotScope {
-            partitions: read
-                .zip(requested)
-                .map(|(read, requested)| [read, requested].concat())
-                .filter(|_| !is_small_cluster(self.partitions)),
-            log_range: None,
-            groups: match &scope.groups {
-                ReportItemSelection::All => None,
-                ReportItemSelection::One(group) => Some(vec![Arc::from(group.as_str())]),
-                ReportItemSelection::None => Some(Vec::new()),
-            },
-        }
+        let partitions = match (read, requested) {
+            (Some(read), Some(requested)) if !is_small_cluster(self.partitions) => Some([read, requested].concat()),
+            _ => None,
+        };
+
+        BrokerSnapshotScope { partitions, log_range: None, groups }
     }
 
     fn broker_report(&self, broker: &ObservedBroker) -> BrokerReport {
-        let share = self.partitions.broker_partition_counts(broker.id);
+        let partitions = self.partitions.broker_partition_counts(broker.id);
         let is_up = matches!(broker.state, BrokerState::Running | BrokerState::Stopping);
         let (bytes_in, records_in, bytes_out) = broker.traffic_totals;
         let counts = BrokerCounters { bytes_in, records_in, bytes_out, ..BrokerCounters::default() };
@@ -137,8 +132,8 @@ impl<'a> ReportReader<'a> {
             address: None,
             state: broker.state.name(),
             is_up,
-            leaders: share.leaders,
-            replicas: share.replicas,
+            leaders: partitions.leaders,
+            replicas: partitions.replicas,
             counts: (broker.state.is_responsive() && !self.is_attached).then_some(counts),
         }
     }
@@ -146,19 +141,19 @@ impl<'a> ReportReader<'a> {
     fn partition_report(&self, partition: &ObservedPartition) -> PartitionReport {
         let row = partition.row(self.liveness);
         let replica = |broker: &BrokerId| {
-            let replica_report = partition.replica_report(*broker);
+            let report = partition.replica_report(*broker);
             ReplicaReport {
                 broker: broker.0,
-                log_end: replica_report.map(|replica_report| replica_report.log_end),
-                behind: replica_report.map(|_| partition.replica_lag_and_divergence(*broker).0),
-                bytes: replica_report.map(|replica_report| replica_report.size_bytes),
+                log_end: report.map(|report| report.log_end),
+                behind: report.map(|_| partition.replica_lag(*broker)),
+                bytes: report.map(|report| report.size_bytes),
             }
         };
-        let known = partition.replica_reports.iter();
-        let of_leader = row
-            .leader
-            .and_then(|leader| partition.replica_report(leader))
-            .map(|replica_report| replica_report.log_start);
+
+        let reports = partition.replica_reports.iter();
+        let leader_log_start =
+            row.leader.and_then(|leader| partition.replica_report(leader)).map(|report| report.log_start);
+
         PartitionReport {
             topic: Arc::clone(&row.name.topic),
             partition: row.name.partition,
@@ -169,7 +164,7 @@ impl<'a> ReportReader<'a> {
             under_replicated: row.is_under_replicated,
             // An attached cluster does not report the effective value.
             min_isr: (!self.is_attached).then_some(row.min_isr),
-            log_start: of_leader.or_else(|| known.map(|replica_report| replica_report.log_start).min()),
+            log_start: leader_log_start.or_else(|| reports.map(|report| report.log_start).min()),
             high_watermark: row.high_watermark,
             replicas: partition.state.replicas.iter().map(replica).collect(),
         }
@@ -177,6 +172,8 @@ impl<'a> ReportReader<'a> {
 
     fn group_report(&self, group: &GroupDetail) -> GroupReport {
         let mut report = group_report(group);
+
+        // A share group has no committed offsets. Its start offsets take their place.
         for one in self.clients.group_lookups().share_partition_lags(&group.name) {
             report.lag = Some(report.lag.unwrap_or(0) + one.lag);
             let PartitionName { topic, partition } = one.name;
@@ -202,6 +199,7 @@ fn group_report(group: &GroupDetail) -> GroupReport {
         })
     };
     let offsets: Vec<CommittedOffsetReport> = group.partitions.iter().filter_map(offset).collect();
+
     let members = group.members.iter().map(|member| GroupMemberReport {
         id: Arc::clone(&member.id),
         client: Arc::clone(&member.client),

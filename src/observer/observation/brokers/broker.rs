@@ -23,6 +23,13 @@ const HISTORY_LENGTH: usize = 128;
 /// The approximate size of a metadata record in memory.
 const RECORD_BYTES: usize = 256;
 
+/// The traffic of a broker with clients, in bytes a second.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct ByteRates {
+    pub(crate) in_per_s: u64,
+    pub(crate) out_per_s: u64,
+}
+
 /// The size of a store.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskUsage {
@@ -40,6 +47,7 @@ pub struct DiskUsage {
 pub(crate) struct BrokerOutage {
     pub(crate) at_ms: u64,
     pub(crate) state: BrokerState,
+    /// How many partitions of users' topics that it led have another leader.
     pub(crate) elected: u32,
     pub(crate) last_election_ms: u64,
     pub(crate) back_at_ms: Option<u64>,
@@ -102,6 +110,7 @@ pub(crate) struct ObservedBroker {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) disk_error: Option<String>,
     log_bytes: u64,
+    /// The badges of the faults that act on it.
     pub(crate) chips: Vec<FaultBadge>,
     /// The time of its last snapshot, in milliseconds.
     #[serde(rename = "seen_at_ms")]
@@ -160,19 +169,14 @@ impl ObservedBroker {
             // The end of a controlled shutdown, or a kill while it is suspended, belongs to the same loss.
             Some(outage) if is_outage && outage.back_at_ms.is_none() => outage.state = state.clone(),
             _ if is_outage && !was_down => {
-                let last_election_ms = at_ms;
-                let state = state.clone();
-                let elected = 0;
-                let back_at_ms = None;
-                let was_unclean = false;
                 self.outage = Some(BrokerOutage {
                     at_ms,
-                    state,
-                    elected,
-                    last_election_ms,
-                    back_at_ms,
+                    state: state.clone(),
+                    elected: 0,
+                    last_election_ms: at_ms,
+                    back_at_ms: None,
                     start_event,
-                    was_unclean,
+                    was_unclean: false,
                     disk_replaced_at_ms: None,
                 });
                 self.truncated_records = 0;
@@ -180,6 +184,8 @@ impl ObservedBroker {
             }
             _ => {}
         }
+
+        // A new process registers again, and nothing that the former one reported applies to it.
         if state == BrokerState::Starting {
             self.broker_epoch = None;
             self.was_unfenced = false;
@@ -188,6 +194,7 @@ impl ObservedBroker {
         if !matches!(state, BrokerState::Running | BrokerState::Stopping) {
             self.next_wake = None;
         }
+
         self.host_state = state;
         self.state_event = start_event.or(self.state_event);
     }
@@ -198,6 +205,7 @@ impl ObservedBroker {
         self.snapshot_at_ms = at_ms;
         self.broker_epoch = snapshot.broker_epoch;
         self.reports_fenced = snapshot.is_fenced;
+
         // In an attached cluster it may not be known.
         if snapshot.quorum.epoch < 0 {
             self.quorum = None;
@@ -206,6 +214,7 @@ impl ObservedBroker {
         }
         self.next_wake =
             snapshot.next_wake.map(|wake| NextBrokerTimer { at_ms: wake.at.as_millis(), why: wake.reason.to_owned() });
+
         self.traffic_totals = (snapshot.bytes_in, snapshot.records_in, snapshot.bytes_out);
         self.bytes_in.record(at_ms, snapshot.bytes_in);
         self.bytes_out.record(at_ms, snapshot.bytes_out);
@@ -218,6 +227,7 @@ impl ObservedBroker {
 
     /// Updates its state from the metadata. True if it changed.
     pub(crate) fn update_state(&mut self, at_ms: u64, image: &MetadataImage) -> bool {
+        // The registration of an earlier process does not count.
         let registered = image.brokers.get(&self.id).filter(|known| self.broker_epoch == Some(known.broker_epoch));
         let state = match (&self.host_state, registered) {
             (state, _) if self.is_controller_only => state.clone(),
@@ -229,15 +239,19 @@ impl ObservedBroker {
             (BrokerState::Running, _) => BrokerState::Starting,
             (state, _) => state.clone(),
         };
+
         let is_fenced = state == BrokerState::Fenced || image.brokers.get(&self.id).is_some_and(|known| known.fenced);
         if state == BrokerState::Running {
-            self.disk_error.take_if(|_| self.state != BrokerState::Running);
+            if self.state != BrokerState::Running {
+                self.disk_error = None;
+            }
             // For a broker that is down, the metadata may be older than the event of its fencing.
             self.fenced_at_ms = None;
             self.fencing = None;
         } else if is_fenced && state != BrokerState::Starting && self.fenced_at_ms.is_none() {
             self.fenced_at_ms = Some(at_ms);
         }
+
         if state == self.state {
             return false;
         }
@@ -283,6 +297,7 @@ impl ObservedBroker {
                 quorum.epochs.capacity() * 16 + (quorum.voters.capacity() + quorum.votes_granted.capacity()) * 4;
             size_of::<QuorumNodeStatus>() + lists + quorum.recent_records.capacity() * RECORD_BYTES
         });
+
         let histories = match before {
             Some(before) => {
                 self.in_history.unshared_bytes(&before.in_history)
@@ -293,22 +308,27 @@ impl ObservedBroker {
         size_of::<ObservedBroker>() + histories + quorum + self.chips.len() * 64
     }
 
-    /// Bytes a second in and out.
-    pub(crate) fn byte_rates(&self) -> (u64, u64) {
-        if self.state.is_responsive() { (self.bytes_in.per_second(), self.bytes_out.per_second()) } else { (0, 0) }
+    /// Its traffic, which is none while it does not answer.
+    pub(crate) fn byte_rates(&self) -> ByteRates {
+        if !self.state.is_responsive() {
+            return ByteRates::default();
+        }
+        ByteRates { in_per_s: self.bytes_in.per_second(), out_per_s: self.bytes_out.per_second() }
     }
 
     /// Adds a sample to its histories: records a second if bytes are not known.
     pub(crate) fn sample_rates(&mut self, at_ms: u64, records: Option<u64>) {
-        let (bytes_in, bytes_out) = self.byte_rates();
-        self.in_history.push(at_ms, records.unwrap_or(bytes_in));
-        self.out_history.push(at_ms, bytes_out);
+        let rates = self.byte_rates();
+        self.in_history.push(at_ms, records.unwrap_or(rates.in_per_s));
+        self.out_history.push(at_ms, rates.out_per_s);
     }
 
     /// When the controller will fence it if nothing changes.
     pub(crate) fn predicted_fencing_ms(&self, session_timeout_ms: u64, has_controller: bool) -> Option<u64> {
         let outage = self.outage.as_ref().filter(|outage| outage.back_at_ms.is_none())?;
         let is_silent = !matches!(outage.state, BrokerState::Stopped | BrokerState::Stopping);
+
+        // A session that ended before the outage is from an outdated report.
         let ends_ms = self.session_ends_ms.filter(|ends_ms| *ends_ms >= outage.at_ms);
         let is_due = is_silent && has_controller && !self.is_controller_only && self.fenced_at_ms.is_none();
         is_due.then(|| ends_ms.unwrap_or(outage.at_ms + session_timeout_ms))
@@ -346,14 +366,15 @@ impl ObservedBroker {
 
     pub(crate) fn to_card(
         &self,
-        share: BrokerPartitionCounts,
+        counts: BrokerPartitionCounts,
         quorum: QuorumRoleView,
         fence_at_ms: Option<u64>,
         samples: usize,
     ) -> BrokerCard {
-        let (bytes_in_per_s, bytes_out_per_s) = self.byte_rates();
+        let rates = self.byte_rates();
         let disk = self.disk.unwrap_or(DiskUsage { bytes: self.log_bytes, ..DiskUsage::default() });
         let permille = |limit: u64| u16::try_from(disk.bytes.saturating_mul(1_000) / limit.max(1)).unwrap_or(u16::MAX);
+
         BrokerCard {
             id: self.id,
             port: self.port,
@@ -364,11 +385,11 @@ impl ObservedBroker {
             fenced_at_ms: self.fenced_at_ms.or(fence_at_ms),
             last_heartbeat_ms: None,
             quorum,
-            leaders: share.leaders,
-            replicas: share.replicas,
-            bytes_in_per_s: Some(bytes_in_per_s),
-            bytes_out_per_s: Some(bytes_out_per_s),
-            records_in_per_s: share.records_per_s,
+            leaders: counts.leaders,
+            replicas: counts.replicas,
+            bytes_in_per_s: Some(rates.in_per_s),
+            bytes_out_per_s: Some(rates.out_per_s),
+            records_in_per_s: counts.records_per_s,
             in_history: self.in_history.newest_samples(samples),
             out_history: self.out_history.newest_samples(samples),
             disk_bytes: Some(disk.bytes),
@@ -377,6 +398,7 @@ impl ObservedBroker {
             next_wake: self.next_wake.clone(),
         }
     }
+
     /// Its card without the data that is unknown in an attached cluster.
     pub(crate) fn clear_unknown_card_fields(&self, card: BrokerCard) -> BrokerCard {
         BrokerCard {

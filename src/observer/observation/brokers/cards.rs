@@ -1,12 +1,10 @@
 //! The cards of brokers and dedicated controllers.
 
 use super::broker::ObservedBroker;
-use crate::observation::ObservedClusterInfo;
-use crate::observation::Observer;
-use crate::observation::brokers::ObservedBrokers;
-use crate::observation::brokers::QuorumReader;
 use crate::observation::brokers::controller::ObservedController;
+use crate::observation::brokers::{ObservedBrokers, QuorumReader};
 use crate::observation::partitions::ObservedPartitions;
+use crate::observation::{ObservedClusterInfo, Observer};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_view::BrokerCard;
 
@@ -48,6 +46,7 @@ impl<'a> BrokerCardReader<'a> {
         let session_timeout_ms = self.setup.cluster.broker_session_timeout_ms;
         let fence_at_ms =
             node.predicted_fencing_ms(session_timeout_ms, self.controller.can_predict_fencing(self.is_attached));
+
         let card = node.to_card(
             self.partitions.broker_partition_counts(node.id),
             self.quorum.quorum_role(node),
@@ -55,6 +54,8 @@ impl<'a> BrokerCardReader<'a> {
             samples,
         );
         let card = if self.is_attached { node.clear_unknown_card_fields(card) } else { card };
+
+        // A session ends one timeout after the last heartbeat.
         let last_heartbeat_ms = fence_at_ms.map(|at_ms| at_ms.saturating_sub(session_timeout_ms));
         BrokerCard { last_heartbeat_ms, rack: self.brokers.rack_of(node.id, self.image).map(str::to_owned), ..card }
     }

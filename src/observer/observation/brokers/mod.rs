@@ -140,7 +140,7 @@ impl ObservedBrokers {
 
     /// Bytes a second from producers to all brokers.
     pub(crate) fn bytes_in_per_s(&self) -> u64 {
-        self.iter().map(|node| node.byte_rates().0).sum()
+        self.iter().map(|node| node.byte_rates().in_per_s).sum()
     }
 
     /// The voters of the quorum, by the metadata or, before there is any, by the broker with the newest log.

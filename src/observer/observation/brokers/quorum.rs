@@ -95,41 +95,44 @@ impl ObservedQuorumHistory {
         &mut self,
         at_ms: u64,
         quorum: &QuorumNodeStatus,
-        applied: i64,
+        applied_end: i64,
         names: MetadataRecordTopicNames<'_>,
     ) {
-        let is_known = |one: &MetadataLogEntry| {
-            let known = self.records.get(&one.offset);
-            known.is_some_and(|known| known.epoch >= one.epoch && (known.is_final || one.offset >= applied))
+        // Recorded states share the records, so they are only copied for a change.
+        let is_known = |entry: &MetadataLogEntry| {
+            let known = self.records.get(&entry.offset);
+            known.is_some_and(|known| known.epoch >= entry.epoch && (known.is_final || entry.offset >= applied_end))
         };
-        let is_old = |one: &MetadataLogEntry| {
-            self.records.len() >= RECORDS_MAX && self.records.keys().next().is_some_and(|first| one.offset < *first)
+        let is_old = |entry: &MetadataLogEntry| {
+            self.records.len() >= RECORDS_MAX && self.records.keys().next().is_some_and(|first| entry.offset < *first)
         };
-        if quorum.recent_records.iter().all(|one| is_known(one) || is_old(one)) {
+        if quorum.recent_records.iter().all(|entry| is_known(entry) || is_old(entry)) {
             return;
         }
+
         let records = Arc::make_mut(&mut self.records);
-        for one in &quorum.recent_records {
-            let is_final = one.offset < applied;
-            match records.get_mut(&one.offset) {
-                Some(known) if known.epoch > one.epoch => {}
-                Some(known) if known.epoch == one.epoch => {
+        for entry in &quorum.recent_records {
+            let is_final = entry.offset < applied_end;
+            match records.get_mut(&entry.offset) {
+                Some(known) if known.epoch > entry.epoch => {}
+                Some(known) if known.epoch == entry.epoch => {
                     if is_final && !known.is_final {
-                        known.text = describe_record(&one.record, names).into();
+                        known.text = describe_record(&entry.record, names).into();
                         known.is_final = true;
                     }
                 }
                 _ => {
                     let line = ObservedMetadataRecord {
-                        epoch: one.epoch,
+                        epoch: entry.epoch,
                         at_ms,
-                        text: describe_record(&one.record, names).into(),
+                        text: describe_record(&entry.record, names).into(),
                         is_final,
                     };
-                    records.insert(one.offset, line);
+                    records.insert(entry.offset, line);
                 }
             }
         }
+
         while records.len() > RECORDS_MAX {
             records.pop_first();
         }
@@ -140,12 +143,15 @@ impl ObservedQuorumHistory {
         if self.terms.get(index).is_some_and(|term| term.epoch == epoch) {
             return;
         }
+
+        // Terms can be reported out of order. Each one ends when a later one begins.
         let terms = Arc::make_mut(&mut self.terms);
         for term in &mut terms[..index] {
             term.until_ms = Some(term.until_ms.unwrap_or(at_ms).min(at_ms));
         }
         let until_ms = terms.get(index).map(|next| next.from_ms);
         terms.insert(index, QuorumLeaderTerm { epoch, leader, from_ms: at_ms, until_ms });
+
         if terms.len() > TERMS_MAX {
             terms.remove(0);
         }

@@ -68,6 +68,7 @@ fn divergence_offset(log: &QuorumMemberView, leader: &QuorumMemberView) -> Optio
     let firsts = log.epochs.iter().chain(&leader.epochs).map(|(_, first)| *first);
     let mut bounds: Vec<i64> = firsts.chain([from]).filter(|at| (from..until).contains(at)).collect();
     bounds.sort();
+
     let differs = |at: &i64| match (log.epoch_at(*at), leader.epoch_at(*at)) {
         (Some(ours), Some(theirs)) => ours != theirs,
         // Older than the reported epochs of either log.
@@ -97,17 +98,11 @@ impl<'a> QuorumReader<'a> {
     }
 
     /// How many voters a broker can reach, itself included if it votes.
-    fn reachable_voter_count(
-        &self,
-        one: BrokerId,
-        voters: &[BrokerId],
-        is_cut: impl Fn(BrokerId, BrokerId) -> bool,
-    ) -> usize {
-        let is_reachable = |other: &&BrokerId| {
-            **other == one
-                || (self.brokers.get(**other).is_some_and(ObservedBroker::is_in_quorum) && !is_cut(one, **other))
+    fn reachable_voter_count(&self, from: BrokerId, voters: &[BrokerId]) -> usize {
+        let is_reachable = |voter: BrokerId| {
+            self.brokers.get(voter).is_some_and(ObservedBroker::is_in_quorum) && !self.io.is_link_silent(from, voter)
         };
-        voters.iter().filter(is_reachable).count()
+        voters.iter().filter(|voter| **voter == from || is_reachable(**voter)).count()
     }
 
     fn quorum_reachability(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReachability {
@@ -117,11 +112,7 @@ impl<'a> QuorumReader<'a> {
         match &broker.state {
             BrokerState::Suspended => QuorumReachability::Suspended,
             _ if !broker.is_in_quorum() => QuorumReachability::Down,
-            _ if self.reachable_voter_count(broker.id, needed, |one, other| self.io.is_link_silent(one, other))
-                > needed.len() / 2 =>
-            {
-                QuorumReachability::Majority
-            }
+            _ if self.reachable_voter_count(broker.id, needed) > needed.len() / 2 => QuorumReachability::Majority,
             _ => QuorumReachability::Minority,
         }
     }
@@ -137,6 +128,7 @@ impl<'a> QuorumReader<'a> {
             )
         };
         let Some(known) = &broker.quorum else { return replica };
+
         let leader = self.controller.active().and_then(|leader| self.quorum_node_status(leader));
         let fetched = leader.and_then(|leader| leader.followers.iter().find(|(id, ..)| *id == broker.id));
         let timer = known.timer.filter(|_| broker.is_in_quorum());
@@ -163,6 +155,8 @@ impl<'a> QuorumReader<'a> {
         let mut replicas: Vec<QuorumMemberView> =
             self.brokers.iter().map(|broker| self.quorum_member_view(broker, &voters)).collect();
         replicas.sort_by_key(|replica| (!replica.is_voter, replica.broker));
+
+        // Each log is compared with the leader's.
         if let Some(leader) = replicas.iter().find(|replica| Some(replica.broker) == self.controller.active()).cloned()
         {
             for replica in replicas.iter_mut().filter(|replica| replica.state != QuorumState::Unknown) {
@@ -171,6 +165,7 @@ impl<'a> QuorumReader<'a> {
                 replica.behind = u64::try_from(leader.log_end - shared).ok();
             }
         }
+
         let committed = replicas.iter().map(|replica| replica.high_watermark).max().unwrap_or(0);
         QuorumView {
             epoch: self.quorum_epoch(&voters),
@@ -227,6 +222,7 @@ impl<'a> QuorumReader<'a> {
         candidates
     }
 
+    /// The votes of the present election, or else of the last one.
     pub(crate) fn votes_by_candidate(&self, voters: &[BrokerId]) -> Vec<CandidateVotes> {
         let candidates = self.election_candidates(voters);
         if !candidates.is_empty() {
@@ -235,6 +231,8 @@ impl<'a> QuorumReader<'a> {
                 .map(|(broker, known)| self.ongoing_election_votes(broker.id, known, voters))
                 .collect();
         }
+
+        // Without a candidate, the votes of the last election are shown.
         let epoch = self.quorum_epoch(voters);
         let votes = self.vote_counts(voters, epoch);
         let ballot = |candidate: BrokerId| CandidateVotes {
@@ -275,6 +273,7 @@ impl<'a> QuorumReader<'a> {
                 VoterAnswer::Unknown
             }
         };
+
         CandidateVotes {
             candidate,
             epoch: election_epoch(known.epoch, is_pre_vote),
@@ -316,6 +315,7 @@ impl<'a> QuorumReader<'a> {
                 *votes.entry(candidate).or_default() += 1;
             }
         }
+
         let mut votes: Vec<_> = votes.into_iter().collect();
         votes.sort_by_key(|(candidate, votes)| (std::cmp::Reverse(*votes), *candidate));
         votes
@@ -334,23 +334,25 @@ impl<'a> QuorumReader<'a> {
     }
 
     fn vote_history(&self) -> Vec<VoteHistoryEntry> {
-        let to_view = |voter: BrokerId, response: &VoteDecision| VoteHistoryEntry {
-            at_ms: response.at.as_millis(),
-            epoch: election_epoch(response.epoch, response.is_pre_vote),
-            candidate: response.candidate,
+        let to_view = |voter: BrokerId, decision: &VoteDecision| VoteHistoryEntry {
+            at_ms: decision.at.as_millis(),
+            epoch: election_epoch(decision.epoch, decision.is_pre_vote),
+            candidate: decision.candidate,
             voter,
-            is_pre_vote: response.is_pre_vote,
-            rejection: response
+            is_pre_vote: decision.is_pre_vote,
+            rejection: decision
                 .rejection
-                .map(|rejection| describe_vote_rejection(rejection, response.candidate, voter)),
+                .map(|rejection| describe_vote_rejection(rejection, decision.candidate, voter)),
         };
+
         let known = self.brokers.iter().filter_map(|broker| Some((broker.id, broker.quorum.as_ref()?)));
-        let mut notes: Vec<VoteHistoryEntry> = known
-            .flat_map(|(voter, known)| known.vote_decisions.iter().map(move |response| to_view(voter, response)))
+        let mut entries: Vec<VoteHistoryEntry> = known
+            .flat_map(|(voter, known)| known.vote_decisions.iter().map(move |decision| to_view(voter, decision)))
             .collect();
-        notes.sort_by_key(|note| (std::cmp::Reverse(note.at_ms), note.voter));
-        notes.truncate(VOTES_MAX);
-        notes
+
+        entries.sort_by_key(|entry| (std::cmp::Reverse(entry.at_ms), entry.voter));
+        entries.truncate(VOTES_MAX);
+        entries
     }
 
     fn in_flight_quorum_requests(&self) -> Vec<InFlightQuorumRequestView> {
@@ -375,6 +377,7 @@ impl<'a> QuorumReader<'a> {
                 messages.push((request, InFlightQuorumRequestView { from: broker.id, to: *to, name, detail, lost }));
             }
         }
+
         messages.sort_by_key(|(request, message)| (**request, message.from, message.to));
         let mut messages: Vec<InFlightQuorumRequestView> = messages.into_iter().map(|(_, message)| message).collect();
         // A request can be sent again before the first one has timed out.
@@ -388,23 +391,28 @@ impl<'a> QuorumReader<'a> {
             // An attached cluster does not report votes, nor which brokers reach each other.
             return None;
         }
+
+        // The quorum works while its leader reaches a majority.
         let voters = self.brokers.voters(self.image);
         let needed = voters.len() / 2 + 1;
         let controller = self.controller.active().and_then(|leader| self.brokers.get(leader));
-        let reachable_from =
-            |id| self.reachable_voter_count(id, &voters, |one, other| self.io.is_link_silent(one, other));
+        let reachable_from = |id| self.reachable_voter_count(id, &voters);
         let cut_off = controller.filter(|broker| reachable_from(broker.id) < needed);
         if voters.is_empty() || (controller.is_some() && cut_off.is_none()) {
             return None;
         }
+
         let up: Vec<&ObservedBroker> =
             voters.iter().filter_map(|voter| self.brokers.get(*voter)).filter(|broker| broker.is_in_quorum()).collect();
         let reachable = up.iter().map(|broker| reachable_from(broker.id)).max().unwrap_or(0);
         let candidates = self.election_candidates(&voters);
         let epoch = self.quorum_epoch(&voters);
+
+        // The next election begins when the first timer of a voter expires.
         let timer = |broker: &ObservedBroker| broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis());
         let others = up.iter().filter(|broker| cut_off.is_none_or(|leader| leader.id != broker.id));
         let next = others.filter_map(|broker| Some((timer(broker)?, broker.id))).min();
+
         Some(QuorumOutage {
             epoch: candidates.first().map_or(epoch, |(_, known)| {
                 election_epoch(known.epoch, known.role == QuorumRole::Prospective).max(epoch)
@@ -436,6 +444,7 @@ impl<'a> QuorumReader<'a> {
             broker.quorum.as_ref().is_some_and(|known| known.epoch == epoch && known.voted_for.is_some())
         };
         let undecided = up.len() - up.iter().filter(has_voted).count();
+
         let most = tally.first().map_or(0, |(_, votes)| *votes);
         let has_leader = self.controller.history().terms().iter().any(|term| term.epoch == epoch);
         (tally.len() > 1 && most + undecided < needed && !has_leader).then_some(tally)

@@ -10,8 +10,7 @@ use super::super::partitions::ObservedPartitions;
 use super::groups::{ObservedGroupLookups, ObservedGroups};
 use super::shares;
 use kafkarium_command::CompletionCandidate;
-use kafkarium_engine::observe::BrokerSnapshot;
-use kafkarium_engine::observe::CausalEventId;
+use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId};
 use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{OpenTransaction, PartitionName, TransactionRow};
@@ -23,6 +22,9 @@ use std::sync::Arc;
 const GROUPS_TOPIC: &str = "__consumer_offsets";
 /// A transaction that is open for this long moves to the top, in milliseconds.
 const LONG_OPEN_MS: i64 = 1_000;
+/// The approximate sizes of a group, and of a transactional id, a share partition or one of its ranges.
+const GROUP_BYTES: usize = 128;
+const ENTRY_BYTES: usize = 64;
 
 /// Everything that coordinators report: groups with their histories, transactional ids, and the records of share groups.
 #[derive(Debug, Clone, Default)]
@@ -199,6 +201,7 @@ impl CoordinatorSnapshots {
             // The snapshot has only some groups. The last one with all of them remains.
             return;
         }
+
         let groups = snapshot.groups.iter().map(|group| {
             let committed = group.offsets.iter().map(|(topic, partitions)| (topic.to_string(), partitions.len()));
             GroupOverview {
@@ -208,6 +211,7 @@ impl CoordinatorSnapshots {
             }
         });
         replace_if_changed(&mut self.groups, snapshot.broker, groups.collect());
+
         let transactions = snapshot.transactions.iter().map(|transaction| ObservedTransactionalId {
             id: Arc::clone(&transaction.id),
             producer_id: transaction.state.producer_id,
@@ -223,21 +227,10 @@ impl CoordinatorSnapshots {
 
     /// Their approximate size in memory, without the data that they share with others.
     pub(crate) fn unshared_bytes(&self, other: &CoordinatorSnapshots) -> usize {
-        let groups = self
-            .groups
-            .iter()
-            .filter(|(id, known)| !other.groups.get(id).is_some_and(|other| Arc::ptr_eq(other, known)));
-        let transactions = self
-            .transactions
-            .iter()
-            .filter(|(id, known)| !other.transactions.get(id).is_some_and(|other| Arc::ptr_eq(other, known)));
-        let shares = self
-            .shares
-            .iter()
-            .filter(|(id, known)| !other.shares.get(id).is_some_and(|other| Arc::ptr_eq(other, known)));
-        groups.map(|(_, known)| known.len() * 128).sum::<usize>()
-            + shares.flat_map(|(_, known)| known.iter()).map(|one| 64 + one.ranges.len() * 64).sum::<usize>()
-            + transactions.map(|(_, known)| known.len() * 64).sum::<usize>()
+        let groups = unshared_entries(&self.groups, &other.groups).count();
+        let transactions = unshared_entries(&self.transactions, &other.transactions).count();
+        let shares: usize = unshared_entries(&self.shares, &other.shares).map(|share| 1 + share.ranges.len()).sum();
+        groups * GROUP_BYTES + (transactions + shares) * ENTRY_BYTES
     }
 
     /// How many transactional ids are known.
@@ -286,6 +279,7 @@ impl CoordinatorSnapshots {
         let mut found: Vec<&ObservedTransactionalId> =
             self.transactions(liveness).filter(|known| known.id.starts_with(start)).collect();
         found.sort_by(|a, b| a.id.cmp(&b.id));
+
         let value = |known: &ObservedTransactionalId| {
             let note = if known.is_open { "open" } else { "no open transaction" };
             CompletionCandidate { text: known.id.to_string(), note: note.to_owned(), is_rejected: false }
@@ -354,12 +348,22 @@ fn sort_and_truncate_transactions(all: &mut Vec<(BrokerId, &ObservedTransactiona
     let order = |(_, one): &(BrokerId, &ObservedTransactionalId), (_, other): &(BrokerId, &ObservedTransactionalId)| {
         (since(one), &one.id).cmp(&(since(other), &other.id))
     };
+
     // Rows out of view are not sorted, because this runs for every view.
     if count < all.len() {
         all.select_nth_unstable_by(count, order);
         all.truncate(count);
     }
     all.sort_by(order);
+}
+
+/// The entries of the lists that are not shared with another state.
+fn unshared_entries<'a, T>(
+    own: &'a BTreeMap<BrokerId, Arc<Vec<T>>>,
+    other: &'a BTreeMap<BrokerId, Arc<Vec<T>>>,
+) -> impl Iterator<Item = &'a T> {
+    let unshared = own.iter().filter(|(broker, list)| !other.get(broker).is_some_and(|other| Arc::ptr_eq(other, list)));
+    unshared.flat_map(|(_, list)| list.iter())
 }
 
 /// Keeps the old list if it has not changed, because copies share it.

@@ -33,6 +33,7 @@ impl ClientReader<'_> {
     pub(super) fn fill_read_replicas(&self, group: &mut GroupDetail) {
         let clients = |member: &GroupMember| self.traffic.by_id_and_host(&member.client, &member.host).collect();
         let members: Vec<Vec<&ObservedClient>> = group.members.iter().map(clients).collect();
+
         for one in &mut group.partitions {
             let Some(owners) = one.owner.and_then(|owner| members.get(owner)) else { continue };
             let Some(partition) = self.partitions.by_name(&one.name.topic, one.name.partition) else { continue };

@@ -2,17 +2,16 @@
 
 use super::super::Observer;
 use super::coordinators::{GroupObservationInputs, format_member_count};
-use crate::observation::coordinators::CoordinatorSnapshots;
-use crate::observation::coordinators::ObservedCoordinators;
-use crate::observation::groups::ObservedGroups;
+use crate::observation::coordinators::{CoordinatorSnapshots, ObservedCoordinators};
+use crate::observation::groups::{ObservedGroups, TopicReader};
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::PartitionId;
-use kafkarium_view::ClusterTime;
-use kafkarium_view::{GroupsScreenData, GroupsViewParameters};
-use kafkarium_view::{PartitionCommittedOffsetsView, PartitionName};
+use kafkarium_view::{
+    ClusterTime, GroupsScreenData, GroupsViewParameters, PartitionCommittedOffsetsView, PartitionName,
+};
 use std::sync::Arc;
 
 /// The maximum number of groups that are listed as readers of a partition.
@@ -61,15 +60,17 @@ impl<'a> ClientReader<'a> {
 
     /// The present users of a topic, a line each: groups that read it, and whether it is written to.
     pub(crate) fn describe_topic_usage(&self, topic: &str) -> Vec<String> {
-        let groups = self
-            .groups
-            .groups_reading_topic(topic, &self.group_lookups())
-            .into_iter()
-            .map(|(name, count, behind)| format!("{name} reads it: {}, lag {behind}", format_member_count(count)));
-        let written = self.partitions.iter().filter(|partition| *partition.name.topic == *topic);
-        let rate: u64 = written.map(|partition| partition.counted.records_per_s).sum();
-        let writes = (rate > 0).then(|| format!("a producer writes to it: {rate} records a second"));
-        groups.chain(writes).collect()
+        let mut lines = Vec::new();
+        for TopicReader { group, members, lag } in self.groups.groups_reading_topic(topic, &self.group_lookups()) {
+            lines.push(format!("{group} reads it: {}, lag {lag}", format_member_count(members)));
+        }
+
+        let partitions = self.partitions.iter().filter(|partition| *partition.name.topic == *topic);
+        let records_per_s: u64 = partitions.map(|partition| partition.counted.records_per_s).sum();
+        if records_per_s > 0 {
+            lines.push(format!("a producer writes to it: {records_per_s} records a second"));
+        }
+        lines
     }
 
     /// The partitions with committed offsets of these groups: their lag depends on the ends of these.
@@ -86,24 +87,24 @@ impl<'a> ClientReader<'a> {
 
     /// The lag of a group. It is only known if its offsets are recent, and the end of every partition is known.
     pub(crate) fn group_lag(&self, group: &str) -> AttachedGroupLag {
-        let is_unreported = |(topic, number): (&Arc<str>, &i32)| {
-            let partition = self.partitions.by_name(topic, *number);
-            partition.is_some_and(|one| one.high_watermark.is_none() && one.reachable_leader(self.liveness).is_some())
-        };
         if self.groups.has_stale_offsets(group, self.time.at_ms) {
             return AttachedGroupLag::Pending;
         }
-        let committed = self.groups.committed_offsets(group).into_iter().flatten();
-        let mut keys = committed.flat_map(|(topic, all)| all.keys().map(move |number| (topic, number)));
-        match keys.any(is_unreported) {
-            true => AttachedGroupLag::Pending,
-            false => {
-                let end = |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
-                let stats = self.groups.predicate_stats(group, &self.group_lookups(), end);
-                let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
-                lag.map_or(AttachedGroupLag::None, AttachedGroupLag::Records)
-            }
+
+        // Only a partition with a leader will get an end.
+        let awaits_end = |topic: &str, number: i32| {
+            let partition = self.partitions.by_name(topic, number);
+            partition.is_some_and(|one| one.high_watermark.is_none() && one.reachable_leader(self.liveness).is_some())
+        };
+        let mut topics = self.groups.committed_offsets(group).into_iter().flatten();
+        if topics.any(|(topic, offsets)| offsets.keys().any(|number| awaits_end(topic, *number))) {
+            return AttachedGroupLag::Pending;
         }
+
+        let end = |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
+        let stats = self.groups.predicate_stats(group, &self.group_lookups(), end);
+        let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
+        lag.map_or(AttachedGroupLag::None, AttachedGroupLag::Records)
     }
 
     /// A partition with its replicas, and the groups that read it.

@@ -19,6 +19,7 @@ impl ClientReader<'_> {
     pub(super) fn fill_share_partitions(&self, view: &mut GroupsScreenData) {
         let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share_group()) else { return };
         detail.shared = share_partitions(self.coordinated, self.partitions, self.liveness, &detail.name);
+
         for one in share_partition_lags(self.coordinated, self.partitions, self.liveness, &detail.name) {
             // It may have no reader at the moment.
             if !detail.partitions.iter().any(|partition| partition.name == one.name) {
@@ -44,8 +45,9 @@ fn share_partitions(
     group: &str,
 ) -> Vec<SharePartitionView> {
     let reports = leader_reports(coordinated, partitions, liveness, group);
-    let mut all: Vec<_> =
-        reports.map(|(one, of)| to_share_partition(one, of.name.clone(), of.high_watermark)).collect();
+    let mut all: Vec<_> = reports
+        .map(|(report, partition)| to_share_partition(report, partition.name.clone(), partition.high_watermark))
+        .collect();
     all.sort_by(|left, right| left.name.cmp(&right.name));
     all
 }
@@ -69,22 +71,28 @@ pub(crate) fn share_partition_lags(
     liveness: &LivenessByBroker,
     group: &str,
 ) -> Vec<SharePartitionLag> {
-    let to_lag = |(one, of): (&SharePartitionSnapshot, &ObservedPartition)| SharePartitionLag {
-        name: of.name.clone(),
-        start: one.start,
-        end: share_end_offset(one, of.high_watermark),
-        lag: unfinished_record_count(one, of.high_watermark),
-    };
-    let is_up = |broker: &BrokerId| matches!(liveness_of(liveness, *broker), BrokerAvailability::Up { .. });
-    let stored = coordinated.stored_shares.iter().filter(|(broker, _)| is_up(broker)).flat_map(|(_, all)| all.iter());
-    let stored = stored.filter(|one| *one.group == *group).filter_map(|one| {
-        let partition = partitions.get(one.partition)?;
-        let end = partition.high_watermark?;
-        let lag = u64::try_from(end - one.start - one.finished).unwrap_or(0);
-        Some(SharePartitionLag { name: partition.name.clone(), start: one.start, end, lag })
-    });
-    let all = stored.chain(leader_reports(coordinated, partitions, liveness, group).map(to_lag));
-    all.map(|one| (one.name.clone(), one)).collect::<BTreeMap<_, _>>().into_values().collect()
+    let mut lags = BTreeMap::new();
+
+    let is_up = |broker: BrokerId| matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. });
+    let stored = coordinated.stored_shares.iter().filter(|(broker, _)| is_up(**broker)).flat_map(|(_, all)| all.iter());
+    for progress in stored.filter(|progress| *progress.group == *group) {
+        let Some(partition) = partitions.get(progress.partition) else { continue };
+        let Some(end) = partition.high_watermark else { continue };
+        let lag = u64::try_from(end - progress.start - progress.finished).unwrap_or(0);
+        lags.insert(
+            &partition.name,
+            SharePartitionLag { name: partition.name.clone(), start: progress.start, end, lag },
+        );
+    }
+
+    // The report of a leader replaces the stored progress.
+    for (report, partition) in leader_reports(coordinated, partitions, liveness, group) {
+        let end = share_end_offset(report, partition.high_watermark);
+        let lag = unfinished_record_count(report, partition.high_watermark);
+        lags.insert(&partition.name, SharePartitionLag { name: partition.name.clone(), start: report.start, end, lag });
+    }
+
+    lags.into_values().collect()
 }
 
 /// The reports of the current leaders about a share group.
@@ -102,19 +110,23 @@ fn leader_reports<'a>(
 }
 
 fn empty_partition_view(name: PartitionName) -> GroupPartitionView {
-    let committed = None;
-    let end = None;
-    let owner = None;
-    let behind_ms = None;
-    let follower = None;
-    let lag_history = Vec::new();
-    GroupPartitionView { name, committed, end, owner, follower, behind_ms, stalled_ms: 0, lag_history }
+    GroupPartitionView {
+        name,
+        committed: None,
+        end: None,
+        owner: None,
+        follower: None,
+        behind_ms: None,
+        stalled_ms: 0,
+        lag_history: Vec::new(),
+    }
 }
 
 /// The number of records in each state over all partitions; `None` if none is known.
 pub fn sum_share_stats(partitions: &[SharePartitionView]) -> Option<ShareRecordCounts> {
-    let sum =
-        |of: fn(&SharePartitionView) -> u64| i64::try_from(partitions.iter().map(of).sum::<u64>()).unwrap_or(i64::MAX);
+    let sum = |count: fn(&SharePartitionView) -> u64| {
+        i64::try_from(partitions.iter().map(count).sum::<u64>()).unwrap_or(i64::MAX)
+    };
     (!partitions.is_empty()).then(|| ShareRecordCounts {
         available: sum(|one| one.available),
         acquired: sum(|one| one.acquired),
@@ -131,8 +143,8 @@ fn share_end_offset(snapshot: &SharePartitionSnapshot, high_watermark: Option<i6
 /// The records that are available or acquired.
 fn unfinished_record_count(snapshot: &SharePartitionSnapshot, high_watermark: Option<i64>) -> u64 {
     let is_done =
-        |of: &&ShareRecordRange| matches!(of.state, ShareRecordState::Acknowledged | ShareRecordState::Archived);
-    let done: i64 = snapshot.ranges.iter().filter(is_done).map(|of| of.last + 1 - of.first).sum();
+        |range: &&ShareRecordRange| matches!(range.state, ShareRecordState::Acknowledged | ShareRecordState::Archived);
+    let done: i64 = snapshot.ranges.iter().filter(is_done).map(|range| range.last + 1 - range.first).sum();
     u64::try_from(share_end_offset(snapshot, high_watermark) - snapshot.start - done).unwrap_or(0)
 }
 
@@ -144,18 +156,22 @@ pub fn to_share_partition(
 ) -> SharePartitionView {
     let end = share_end_offset(snapshot, high_watermark);
     let mut ranges = snapshot.ranges.clone();
-    let next = ranges.last().map_or(snapshot.start, |of| of.last + 1);
+    let next = ranges.last().map_or(snapshot.start, |range| range.last + 1);
     if next < end {
         // These records were not delivered yet.
-        let state = ShareRecordState::Available;
-        let deliveries = 0;
-        let member = None;
-        let until = None;
-        ranges.push(ShareRecordRange { first: next, last: end - 1, state, deliveries, member, until });
+        ranges.push(ShareRecordRange {
+            first: next,
+            last: end - 1,
+            state: ShareRecordState::Available,
+            deliveries: 0,
+            member: None,
+            until: None,
+        });
     }
+
     let count = |state: ShareRecordState| {
-        let of_state = ranges.iter().filter(|of| of.state == state);
-        of_state.map(|of| u64::try_from(of.last + 1 - of.first).unwrap_or(0)).sum()
+        let of_state = ranges.iter().filter(|range| range.state == state);
+        of_state.map(|range| u64::try_from(range.last + 1 - range.first).unwrap_or(0)).sum()
     };
     SharePartitionView {
         name,

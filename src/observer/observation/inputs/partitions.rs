@@ -18,12 +18,12 @@ impl Observer {
         for log in logs {
             // This is called repeatedly while it is down. Known values change nothing, so that recorded states continue to share the partition.
             let Some(partition) = self.partitions.get(log.partition) else { continue };
-            let is_known = |replica_report: &ObservedReplica| {
-                (replica_report.log_start, replica_report.log_end) == (log.start_offset, log.end_offset)
-            };
+            let is_known =
+                |report: &ObservedReplica| (report.log_start, report.log_end) == (log.start_offset, log.end_offset);
             if partition.replica_report(broker).is_some_and(is_known) {
                 continue;
             }
+
             self.update_partition(log.partition, |partition| {
                 partition.set_stored_offsets(broker, log.start_offset, log.end_offset);
                 Some(())
@@ -45,36 +45,40 @@ impl Observer {
         Some(changed)
     }
 
+    /// Ends or begins the event of a stalled high watermark.
     fn on_severity_change(&mut self, id: PartitionId, transition: PartitionSeverityChange) {
         self.changes.record_state_change();
-        let at_ms = self.timeline.now_ms();
+        let now_ms = self.timeline.now_ms();
+        let events = self.timeline.events_mut();
         if transition.from == PartitionSeverity::Stalled {
-            self.timeline.events_mut().end_for_partition(TimelineEventKind::HighWatermarkStalled, id, at_ms);
+            events.end_for_partition(TimelineEventKind::HighWatermarkStalled, id, now_ms);
         }
-        let Some(partition) = self.partitions.get(id) else { return };
-        if transition.to == PartitionSeverity::Stalled {
-            let waits_for = partition.blocking_broker(transition.to, self.brokers.liveness());
-            let fault =
-                waits_for.and_then(|broker| self.timeline.events().ongoing_outage_of(broker)).map(|entry| entry.event);
-            let text = match waits_for {
-                Some(broker) if partition.state.leader == Some(broker) => {
-                    format!("{}'s high watermark waits for the disk of its leader {broker}", partition.name)
-                }
-                Some(broker) => format!("{}'s high watermark waits for {broker}", partition.name),
-                None => format!("{}'s high watermark does not advance", partition.name),
-            };
-            let new = NewClusterEvent {
-                event: self.timeline.events_mut().allocate_host_event_id(),
-                cause: fault.or(partition.isr_change.map(|reported| reported.event)),
-                at_ms: partition.severity_since_ms,
-                kind: TimelineEventKind::HighWatermarkStalled,
-                text,
-                broker: waits_for,
-                partition: Some((id, partition.name.clone())),
-                is_ongoing: true,
-            };
-            self.timeline.events_mut().add_or_merge(new);
-        }
+        let Some(partition) = self.partitions.get(id).filter(|_| transition.to == PartitionSeverity::Stalled) else {
+            return;
+        };
+
+        let waits_for = partition.blocking_broker(transition.to, self.brokers.liveness());
+        let text = match waits_for {
+            Some(broker) if partition.state.leader == Some(broker) => {
+                format!("{}'s high watermark waits for the disk of its leader {broker}", partition.name)
+            }
+            Some(broker) => format!("{}'s high watermark waits for {broker}", partition.name),
+            None => format!("{}'s high watermark does not advance", partition.name),
+        };
+
+        // The cause is the outage of that broker, or else the last change of the ISR.
+        let outage = waits_for.and_then(|broker| events.ongoing_outage_of(broker)).map(|entry| entry.event);
+        let stall = NewClusterEvent {
+            event: events.allocate_host_event_id(),
+            cause: outage.or(partition.isr_change.map(|change| change.event)),
+            at_ms: partition.severity_since_ms,
+            kind: TimelineEventKind::HighWatermarkStalled,
+            text,
+            broker: waits_for,
+            partition: Some((id, partition.name.clone())),
+            is_ongoing: true,
+        };
+        events.add_or_merge(stall);
     }
 
     /// Counts a partition of a user's topic for the outage of the broker that has led it, if another one has taken over.

@@ -86,6 +86,7 @@ impl PartitionDetailTracker {
                 && *report.batches == *detail.batches
                 && *report.epochs == *detail.epochs
         };
+
         if !self.reports.get(&broker).is_some_and(is_same) {
             let batches = detail.batches.as_slice().into();
             let epochs = detail.epochs.as_slice().into();
@@ -121,6 +122,7 @@ impl PartitionDetailTracker {
     ) {
         let report = self.reports.get(&broker).filter(|report| report.detail.partition == partition);
         let epoch = report.and_then(|report| epoch_at(&report.epochs, from - 1));
+
         if self.truncations.len() >= TRUNCATIONS_MAX
             && !self.truncations.contains_key(&partition)
             && let Some(oldest) = self.truncations.iter().min_by_key(|(_, cut)| cut.at_ms).map(|(id, _)| *id)

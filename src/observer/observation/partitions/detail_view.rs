@@ -6,7 +6,7 @@
 //! Not here: the rows of the Cluster screen (`partition`), and texts.
 
 use super::super::Observer;
-use super::detail::{PastTruncation, UNKNOWN_OFFSET};
+use super::detail::{PastTruncation, ReportedReplicaLogDetail, UNKNOWN_OFFSET};
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use crate::observation::brokers::ObservedBrokers;
 use crate::observation::clients::ClientReader;
@@ -16,10 +16,9 @@ use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use kafkarium_engine::observe::ReplicaRole;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::ClusterTime;
 use kafkarium_view::{
-    PartitionDetailRequest, PartitionDetailView, PartitionName, ProducerDetailView, ReplicaLogView, ReplicaView,
-    SCENE_PARTITIONS_MAX, SceneTopicView, TruncationStage, TruncationView, epoch_at,
+    ClusterTime, PartitionDetailRequest, PartitionDetailView, PartitionName, ProducerDetailView, ReplicaLogView,
+    ReplicaView, SCENE_PARTITIONS_MAX, SceneTopicView, TruncationStage, TruncationView, epoch_at,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,6 +32,7 @@ fn common_prefix_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], le
     let mut borders: Vec<i64> =
         own.iter().chain(leader).map(|(_, start)| *start).filter(|start| *start < end).collect();
     borders.sort();
+
     let differ = |offset: &i64| match (epoch_at(own, *offset), epoch_at(leader, *offset)) {
         (Some(own), Some(leader)) => own != leader,
         // Older than the kept epochs of either log.
@@ -71,30 +71,16 @@ impl<'a> PartitionDetailReader<'a> {
     pub(crate) fn partition_detail_view(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
         let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
         let row = partition.row(self.liveness);
-        let report = |broker: BrokerId| {
-            let report = self.log_details.report(broker);
-            report.filter(|report| report.detail.partition == partition.id)
-        };
-        let replicas: Vec<ReplicaLogView> = row
-            .replicas
-            .iter()
-            .map(|bar| ReplicaLogView {
-                broker: bar.broker,
-                role: bar.role,
-                leader_epoch: partition.replica_report(bar.broker).map(|replica_report| replica_report.leader_epoch),
-                log_start: bar.log_start,
-                log_end: bar.log_end,
-                in_isr: bar.in_isr,
-                behind: bar.behind,
-                diverges_at: self.replica_divergence_offset(partition, bar),
-                batches_from: report(bar.broker).map_or(0, |report| report.detail.from),
-                // An attached cluster does not report batches.
-                batches: report(bar.broker).filter(|_| !self.is_attached).map(|report| Arc::clone(&report.batches)),
-                epochs: report(bar.broker).map(|report| Arc::clone(&report.epochs)).unwrap_or_default(),
-            })
-            .collect();
-        let of_leader = partition.state.leader.and_then(report).map(|report| &report.detail);
-        let producers = of_leader.map(|detail| detail.producers.as_slice()).unwrap_or_default();
+        let replicas: Vec<_> = row.replicas.iter().map(|replica| self.replica_log_view(partition, replica)).collect();
+
+        // Producers and transactions are shown as the leader knows them.
+        let of_leader =
+            partition.state.leader.and_then(|leader| self.log_report(partition, leader)).map(|report| &report.detail);
+        let producers = of_leader.iter().flat_map(|detail| &detail.producers).map(|known| ProducerDetailView {
+            state: *known,
+            transactional_id: self.coordinated.transactional_id_of_producer(self.liveness, known.summary.producer_id),
+        });
+
         let (previous, next) = self.partitions.neighbours(&row.name);
         Some(Box::new(PartitionDetailView {
             is_attached: self.is_attached,
@@ -111,21 +97,36 @@ impl<'a> PartitionDetailReader<'a> {
             writes: partition.write_state(self.brokers),
             last_stable_offset: of_leader.map(|detail| detail.last_stable_offset).filter(|at| *at != UNKNOWN_OFFSET),
             reason: row.reason,
-            producers: producers
-                .iter()
-                .map(|known| ProducerDetailView {
-                    state: *known,
-                    transactional_id: self
-                        .coordinated
-                        .transactional_id_of_producer(self.liveness, known.summary.producer_id),
-                })
-                .collect(),
+            producers: producers.collect(),
             producer_count: of_leader.map(|detail| detail.producer_count),
             truncation: self.truncation_view(partition, &replicas),
             follower_readers: self.clients.follower_fetch_consumers(partition),
             name: row.name,
             replicas,
         }))
+    }
+
+    /// The details that a broker has reported of its log, if they are of this partition.
+    fn log_report(&self, partition: &ObservedPartition, broker: BrokerId) -> Option<&ReportedReplicaLogDetail> {
+        self.log_details.report(broker).filter(|report| report.detail.partition == partition.id)
+    }
+
+    fn replica_log_view(&self, partition: &ObservedPartition, replica: &ReplicaView) -> ReplicaLogView {
+        let log = self.log_report(partition, replica.broker);
+        ReplicaLogView {
+            broker: replica.broker,
+            role: replica.role,
+            leader_epoch: partition.replica_report(replica.broker).map(|report| report.leader_epoch),
+            log_start: replica.log_start,
+            log_end: replica.log_end,
+            in_isr: replica.in_isr,
+            behind: replica.behind,
+            diverges_at: self.replica_divergence_offset(partition, replica),
+            batches_from: log.map_or(0, |log| log.detail.from),
+            // An attached cluster does not report batches.
+            batches: log.filter(|_| !self.is_attached).map(|log| Arc::clone(&log.batches)),
+            epochs: log.map(|log| Arc::clone(&log.epochs)).unwrap_or_default(),
+        }
     }
 
     /// A partition and its neighbours; `None` if it does not exist.
@@ -137,36 +138,44 @@ impl<'a> PartitionDetailReader<'a> {
             let partition = PartitionName { partition: number, ..name.clone() };
             Some((*self.partition_detail_view(&PartitionDetailRequest { partition, from: 0, to: 0 })?, changed_ms))
         });
+
         let partition_count = self.partitions.names_in_topic(&name.topic).count();
         Some(SceneTopicView { id, partition_count, partitions: partitions.collect(), values: BTreeMap::new() })
     }
 
     /// The offset where a replica's log diverges from the leader's, if it has records beyond.
-    fn replica_divergence_offset(&self, partition: &ObservedPartition, bar: &ReplicaView) -> Option<i64> {
-        let leader = partition.state.leader.filter(|leader| *leader != bar.broker)?;
-        let ahead = partition.replica_report(leader)?;
-        let own = partition.replica_report(bar.broker)?;
-        if ahead.role != ReplicaRole::Leader || ahead.leader_epoch < partition.state.leader_epoch {
+    fn replica_divergence_offset(&self, partition: &ObservedPartition, replica: &ReplicaView) -> Option<i64> {
+        let leader = partition.state.leader.filter(|leader| *leader != replica.broker)?;
+        let of_leader = partition.replica_report(leader)?;
+        let own = partition.replica_report(replica.broker)?;
+        if of_leader.role != ReplicaRole::Leader || of_leader.leader_epoch < partition.state.leader_epoch {
             return None;
         }
-        let at = match (self.log_details.report(bar.broker), self.log_details.report(leader)) {
+
+        // The epochs of the logs are only known for the selected partition.
+        let common_end = match (self.log_details.report(replica.broker), self.log_details.report(leader)) {
             (Some(one), Some(other)) if one.detail.partition == partition.id => {
-                common_prefix_end(&one.epochs, own.log_end, &other.epochs, ahead.log_end)
+                common_prefix_end(&one.epochs, own.log_end, &other.epochs, of_leader.log_end)
             }
-            _ => own.log_end - i64::try_from(bar.to_truncate).unwrap_or(0),
+            _ => own.log_end - i64::try_from(replica.to_truncate).unwrap_or(0),
         };
-        let is_ahead_only = at == ahead.log_end && own.leader_epoch >= ahead.leader_epoch;
-        (at < own.log_end && !is_ahead_only).then_some(at)
+
+        // A follower in the leader's epoch can only seem to be ahead, because its report is the newer one.
+        let is_ahead_only = common_end == of_leader.log_end && own.leader_epoch >= of_leader.leader_epoch;
+        (common_end < own.log_end && !is_ahead_only).then_some(common_end)
     }
 
+    /// The truncation that a diverged replica still has to make, or else the partition's last one.
     fn truncation_view(&self, partition: &ObservedPartition, replicas: &[ReplicaLogView]) -> Option<TruncationView> {
         let leader = partition.state.leader;
         let leader_epoch = partition.state.leader_epoch;
+
         let coming = replicas.iter().find_map(|replica| Some((replica, replica.diverges_at?, replica.log_end?)));
         if let Some((replica, to, from)) = coming {
             let is_up = matches!(liveness_of(self.liveness, replica.broker), BrokerAvailability::Up { .. });
-            let knows = replica.leader_epoch.is_some_and(|epoch| epoch >= leader_epoch);
-            let stage = if is_up && knows { TruncationStage::FindingDivergence } else { TruncationStage::Diverged };
+            let knows_new_leader = replica.leader_epoch.is_some_and(|epoch| epoch >= leader_epoch);
+            let stage =
+                if is_up && knows_new_leader { TruncationStage::FindingDivergence } else { TruncationStage::Diverged };
             let epoch = replica.epoch_at(from - 1);
             let broker = replica.broker;
             return Some(TruncationView {
@@ -181,10 +190,11 @@ impl<'a> PartitionDetailReader<'a> {
                 is_over: false,
             });
         }
+
         let PastTruncation { broker, from, to, epoch, at_ms } = *self.log_details.last_truncation(partition.id)?;
         let replica = replicas.iter().find(|replica| replica.broker == broker)?;
         let is_fresh = self.time.at_ms.saturating_sub(at_ms) < TRUNCATION_SHOWN_MS;
-        let stage = if is_fresh || replica.log_end? <= to && !replica.in_isr {
+        let stage = if is_fresh || (replica.log_end? <= to && !replica.in_isr) {
             TruncationStage::Truncated
         } else {
             TruncationStage::Rejoining

@@ -151,6 +151,8 @@ impl SortedPartitionRows {
         if partition.counted.severity == PartitionSeverity::MissingCopy {
             step(&mut folded.under_replicated);
         }
+
+        // The severity is part of the key, so the row moves when it changes.
         if let Some(before) = before.filter(|before| collapsed_severity(*before) != collapsed_severity(folded)) {
             self.rows.remove(&self.collapsed_sort_key(topic, before));
         }
@@ -221,31 +223,34 @@ impl PartitionCountsAndRankings {
     fn add_or_remove(&mut self, partition: &ObservedPartition, add: bool) {
         let counted = &partition.counted;
         let step = |number: &mut u32| *number = if add { *number + 1 } else { *number - 1 };
+        let sum = |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
+
         step(&mut self.totals.partitions);
         step(severity_count(&mut self.totals, counted.severity));
         if counted.is_under_replicated {
             step(&mut self.under_replicated);
         }
-        let sum = |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
         if let Some((copied, total)) = counted.moving {
             step(&mut self.totals.moving);
             sum(&mut self.totals.moving_copied, copied);
             sum(&mut self.totals.moving_bytes, total);
         }
         sum(&mut self.totals.records_in_per_s, counted.records_per_s);
+
         if let Some(leader) = counted.leader {
             let load = self.shares.entry(leader).or_default();
             step(&mut load.leaders);
             sum(&mut load.records_per_s, counted.records_per_s);
         }
-        for (broker, is_lagging, behind) in &counted.replicas {
-            let load = self.shares.entry(*broker).or_default();
+        for replica in &counted.replicas {
+            let load = self.shares.entry(replica.broker).or_default();
             step(&mut load.replicas);
-            if *is_lagging {
+            if replica.is_out_of_sync {
                 step(&mut load.lagging);
-                sum(&mut load.lagging_records, *behind);
+                sum(&mut load.lagging_records, replica.lag);
             }
         }
+
         if counted.severity != PartitionSeverity::Healthy {
             let key = (counted.severity, partition.name.is_internal(), partition.name.clone());
             let attention = Arc::make_mut(&mut self.attention);
@@ -255,6 +260,7 @@ impl PartitionCountsAndRankings {
                 attention.remove(&key)
             };
         }
+
         self.topics.add_or_remove_partition(&partition.name.topic, counted, add);
         if self.listing.matches_filter(&partition.name) {
             if add { self.listing.add(partition) } else { self.listing.remove(partition) }
@@ -321,11 +327,12 @@ impl ObservedPartitions {
             counts.totals.partitions += 1;
             counts.totals.records_in_per_s += counted.records_per_s;
             *severity_count(&mut counts.totals, counted.severity) += 1;
-            for (broker, is_out_of_sync, _) in &counted.replicas {
-                let share = counts.brokers.entry(*broker).or_default();
+
+            for replica in &counted.replicas {
+                let share = counts.brokers.entry(replica.broker).or_default();
                 share.replicas += 1;
-                share.leaders += u32::from(counted.leader == Some(*broker));
-                share.out_of_sync += u32::from(*is_out_of_sync);
+                share.leaders += u32::from(counted.leader == Some(replica.broker));
+                share.out_of_sync += u32::from(replica.is_out_of_sync);
             }
         }
         counts
@@ -370,10 +377,10 @@ impl ObservedPartitions {
     }
 
     /// Adds a new partition. The caller refreshes it.
-    pub(super) fn add(&mut self, partition: ObservedPartition) {
+    pub(super) fn add(&mut self, mut partition: ObservedPartition) {
         self.remove_partition(partition.id);
         Arc::make_mut(&mut self.names).insert(partition.name.clone(), partition.id);
-        let mut partition = partition;
+
         partition.counted.severity = PartitionSeverity::Healthy;
         self.tally.add_or_remove(&partition, true);
         self.map.insert(partition.id, partition);
@@ -432,23 +439,24 @@ impl ObservedPartitions {
         change: impl FnOnce(&mut ObservedPartition) -> Option<T>,
     ) -> Option<(T, PartitionSeverityChange)> {
         let partition = self.map.get_mut(&id)?;
-        let changed = change(partition);
-        changed.map(|changed| {
-            let counted = partition.totals_contribution(now_ms, liveness);
-            let transition = PartitionSeverityChange { from: partition.counted.severity, to: counted.severity };
-            if counted != partition.counted {
-                self.tally.add_or_remove(partition, false);
-                partition.counted = counted;
-                self.tally.add_or_remove(partition, true);
-            }
-            if transition.from != transition.to {
-                partition.severity_since_ms = match transition.to {
-                    PartitionSeverity::Stalled => partition.stalled_since_ms.unwrap_or(now_ms),
-                    _ => now_ms,
-                };
-            }
-            (changed, transition)
-        })
+        let result = change(partition)?;
+
+        let counted = partition.totals_contribution(now_ms, liveness);
+        let transition = PartitionSeverityChange { from: partition.counted.severity, to: counted.severity };
+        if counted != partition.counted {
+            self.tally.add_or_remove(partition, false);
+            partition.counted = counted;
+            self.tally.add_or_remove(partition, true);
+        }
+
+        // A stall has begun before it was long enough to count.
+        if transition.from != transition.to {
+            partition.severity_since_ms = match transition.to {
+                PartitionSeverity::Stalled => partition.stalled_since_ms.unwrap_or(now_ms),
+                _ => now_ms,
+            };
+        }
+        Some((result, transition))
     }
 
     /// The requested window of rows.
@@ -469,6 +477,7 @@ impl ObservedPartitions {
         let selected = request.selected.as_ref().filter(|name| listing.matches_filter(name));
         let selected = selected.and_then(|name| self.map.get(self.names.get(name)?));
         let window = tree.window(request, selected.map(|partition| listing.rows.rank(&listing.sort_key(partition))));
+
         let row = |row: &TreeRow| {
             let partition = self.listed_at(row.rank)?;
             Some(match row.topic {
@@ -492,12 +501,14 @@ impl ObservedPartitions {
 
     fn flat_rows(&self, request: &ViewRequest, liveness: &LivenessByBroker) -> VisiblePartitionRows {
         let listing = &self.tally.listing;
-        let row = |key: &PartitionRowKey| match listing.folded.get(&key.3.topic).filter(|_| key.3.is_all_of_topic()) {
-            Some(folded) => Some(collapsed_row(&key.3, *folded)),
-            None => self.names.get(&key.3).and_then(|id| self.map.get(id)).map(|found| found.row(liveness)),
-        };
+        let row =
+            |(.., name): &PartitionRowKey| match listing.folded.get(&name.topic).filter(|_| name.is_all_of_topic()) {
+                Some(folded) => Some(collapsed_row(name, *folded)),
+                None => self.names.get(name).and_then(|id| self.map.get(id)).map(|found| found.row(liveness)),
+            };
         let rows: Vec<_> =
             listing.rows.iter_from_rank(request.first_row).take(request.row_count).filter_map(row).collect();
+
         let selected = request.selected.as_ref().filter(|name| listing.matches_filter(name));
         let selected = selected.and_then(|name| {
             if name.is_all_of_topic() {
@@ -506,6 +517,7 @@ impl ObservedPartitions {
             let partition = self.map.get(self.names.get(name)?)?;
             (!listing.shares_topic_row(partition)).then(|| listing.sort_key(partition))
         });
+
         VisiblePartitionRows {
             total: listing.rows.len(),
             first: request.first_row,
@@ -523,6 +535,7 @@ impl ObservedPartitions {
             ..SortedPartitionRows::default()
         };
         self.rows_touched += self.map.len();
+
         let passing = self.map.values().filter(|partition| listing.matches_filter(&partition.name));
         let (folded, shown): (Vec<&ObservedPartition>, Vec<&ObservedPartition>) =
             passing.partition(|one| listing.shares_topic_row(one));
@@ -534,11 +547,12 @@ impl ObservedPartitions {
         self.tally.listing = listing;
     }
 
-    /// At most three of each severity except healthy, worst first.
+    /// Partitions without a leader that differ in their eligible replicas, then one that stalls and one that is under-replicated.
     pub(super) fn worst_per_severity(&self, liveness: &LivenessByBroker) -> Vec<UnhealthyPartition> {
         /// How many partitions without a leader are compared, of users' topics and of internal ones, and how many are returned.
         const COMPARED_MAX: usize = 50;
         const LEADERLESS_MAX: usize = 8;
+
         let first = |severity: PartitionSeverity, is_internal: bool, count: usize| {
             let from = (severity, is_internal, PartitionName::new("", i32::MIN));
             self.tally.attention.range(from..).take_while(move |(found, ..)| *found == severity).take(count)
@@ -553,6 +567,8 @@ impl ObservedPartitions {
                 candidates: partition.leader_candidates(),
             })
         };
+
+        // Partitions that wait for the same brokers are one problem.
         let mut seen = BTreeSet::new();
         let leaderless = [false, true]
             .into_iter()
@@ -560,6 +576,7 @@ impl ObservedPartitions {
         let distinct = leaderless
             .filter_map(describe)
             .filter(|one| seen.insert((one.name.is_internal(), one.candidates.eligible.clone())));
+
         let others = [PartitionSeverity::Stalled, PartitionSeverity::MissingCopy]
             .into_iter()
             .flat_map(|severity| first(severity, false, 1));
@@ -587,10 +604,12 @@ impl ObservedPartitions {
     pub(super) fn unshared_bytes(&self, other: &ObservedPartitions) -> usize {
         let own = self.map.unshared_bytes(&other.map, ObservedPartition::memory_bytes);
         let names = if Arc::ptr_eq(&self.names, &other.names) { 0 } else { self.names.len() * 2 * NAME_BYTES };
+
         let tally = &self.tally;
         let theirs = &other.tally;
         let is_shared = Arc::ptr_eq(&tally.attention, &theirs.attention);
         let attention = if is_shared { 0 } else { tally.attention.len() * NAME_BYTES };
+
         let no_tree = TopicTree::default();
         let [tree, their_tree] = [tally, theirs].map(|tally| tally.listing.tree.as_ref().unwrap_or(&no_tree));
         let listed = tally.listing.rows.unshared_bytes(&theirs.listing.rows) + tree.unshared_bytes(their_tree);

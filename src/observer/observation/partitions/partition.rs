@@ -13,10 +13,9 @@ use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::PartitionWriteState;
 use kafkarium_view::{
-    CollapsedPartitions, LeaderCandidates, PartitionName, PartitionRow, PartitionSeverity, ReplicaSyncStatus,
-    ReplicaView,
+    CollapsedPartitions, LeaderCandidates, PartitionName, PartitionRow, PartitionSeverity, PartitionWriteState,
+    ReplicaSyncStatus, ReplicaView,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -96,6 +95,28 @@ pub(crate) struct EventIdAndTime {
     pub(crate) event: CausalEventId,
 }
 
+/// What a replica adds to the totals. A recording stores it as a tuple.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(BrokerId, bool, u64)", into = "(BrokerId, bool, u64)")]
+pub(crate) struct CountedReplica {
+    pub(crate) broker: BrokerId,
+    pub(crate) is_out_of_sync: bool,
+    /// In records.
+    pub(crate) lag: u64,
+}
+
+impl From<(BrokerId, bool, u64)> for CountedReplica {
+    fn from((broker, is_out_of_sync, lag): (BrokerId, bool, u64)) -> CountedReplica {
+        CountedReplica { broker, is_out_of_sync, lag }
+    }
+}
+
+impl From<CountedReplica> for (BrokerId, bool, u64) {
+    fn from(replica: CountedReplica) -> (BrokerId, bool, u64) {
+        (replica.broker, replica.is_out_of_sync, replica.lag)
+    }
+}
+
 /// What a partition adds to the totals.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PartitionTotalsContribution {
@@ -104,8 +125,7 @@ pub(crate) struct PartitionTotalsContribution {
     pub(crate) leader: Option<BrokerId>,
     /// Records a second that its leader appends.
     pub(crate) records_per_s: u64,
-    /// Every replica: whether it is out of sync, and its lag in records.
-    pub(crate) replicas: Vec<(BrokerId, bool, u64)>,
+    pub(crate) replicas: Vec<CountedReplica>,
     /// The largest lag of a replica, in records.
     pub(crate) behind_max: u64,
     /// Records a second by which the high watermark grows.
@@ -183,7 +203,7 @@ impl ObservedPartition {
         size_of::<ObservedPartition>()
             + listed
             + report
-            + self.counted.replicas.capacity() * size_of::<(BrokerId, bool, u64)>()
+            + self.counted.replicas.capacity() * size_of::<CountedReplica>()
     }
 
     /// Adopts a decision of the controller. Returns the former leader if another broker has taken over.
@@ -204,19 +224,19 @@ impl ObservedPartition {
         if epoch <= self.state.leader_epoch {
             return None;
         }
+
         let state = Arc::make_mut(&mut self.state);
         state.leader = leader;
         state.leader_epoch = epoch;
+        self.leader_since_ms = at_ms;
         // The stall was that of the former leader.
         self.stalled_since_ms = None;
-        self.leader_since_ms = at_ms;
-        let before = self.last_leader;
-        if leader.is_some() {
-            self.last_leader = leader;
-        }
-        before
-            .filter(|before| leader.is_some_and(|leader| leader != *before))
-            .inspect(|_| self.leader_changed_ms = Some(at_ms))
+
+        // A time without a leader is no change yet, and neither is the return of the same one.
+        let leader = leader?;
+        let deposed = self.last_leader.replace(leader).filter(|before| *before != leader)?;
+        self.leader_changed_ms = Some(at_ms);
+        Some(deposed)
     }
 
     /// Returns to the committed metadata, because the decision in a newer event was never committed.
@@ -235,9 +255,13 @@ impl ObservedPartition {
         broker: BrokerId,
         replica: &ReplicaStateReport,
     ) -> Option<ObservedReplicaUpdate> {
+        // A replica catches up as long as its log grows.
         let leader_end = self.reference_log_end();
         let before = self.replica_report(broker);
         let gap = |end: i64| leader_end.map(|leader_end| leader_end - end);
+        let is_catching_up = before.is_some_and(|before| {
+            gap(replica.log_end) < gap(before.log_end) || (before.is_catching_up && replica.log_end > before.log_end)
+        });
         let report = ObservedReplica {
             broker,
             role: replica.role,
@@ -247,18 +271,19 @@ impl ObservedPartition {
             persisted_end: replica.persisted_end,
             high_watermark: replica.high_watermark,
             size_bytes: replica.size_bytes,
-            is_catching_up: before.is_some_and(|before| {
-                gap(replica.log_end) < gap(before.log_end)
-                    || (before.is_catching_up && replica.log_end > before.log_end)
-            }),
+            is_catching_up,
         };
         let is_same = before == Some(&report);
+
+        // Only the leader of the newest epoch knows the high watermark and the rates.
         let leads = self.state.leader == Some(broker)
             && replica.role == observe::ReplicaRole::Leader
             && replica.leader_epoch >= self.state.leader_epoch;
         if !leads {
             return (!is_same).then_some(ObservedReplicaUpdate { report, of_leader: None });
         }
+
+        // The same offsets are still news while a rate falls, or while a stall may become long enough to count.
         let unsigned = |offset: i64| u64::try_from(offset).unwrap_or(0);
         let watermark = unsigned(replica.high_watermark);
         let end = unsigned(replica.log_end);
@@ -270,6 +295,7 @@ impl ObservedPartition {
             && stalled_since_ms.is_none();
         rates.watermark.record_polled(at_ms, watermark, poll_period_ms);
         rates.end.record_polled(at_ms, end, poll_period_ms);
+
         let watermark_per_s = rates.watermark.per_second();
         let end_per_s = rates.end.per_second();
         let open_transaction_offset =
@@ -290,6 +316,7 @@ impl ObservedPartition {
             Some(known) => *known = report,
             None => self.replica_reports.push(report),
         }
+
         if let Some(leader_report) = update.of_leader {
             self.high_watermark = Some(report.high_watermark);
             self.open_transaction_offset = leader_report.open_transaction_offset;
@@ -398,8 +425,12 @@ impl ObservedPartition {
             Some(_) if is_under_replicated => PartitionSeverity::MissingCopy,
             Some(_) => PartitionSeverity::Healthy,
         };
-        let replica =
-            |broker: &BrokerId| (*broker, !self.state.isr.contains(broker), self.replica_lag_and_divergence(*broker).0);
+
+        let replica = |broker: &BrokerId| CountedReplica {
+            broker: *broker,
+            is_out_of_sync: !self.state.isr.contains(broker),
+            lag: self.replica_lag(*broker),
+        };
         let replicas: Vec<_> = self.state.replicas.iter().map(replica).collect();
         PartitionTotalsContribution {
             severity,
@@ -407,7 +438,7 @@ impl ObservedPartition {
             leader,
             records_per_s: leader.map_or(0, |_| self.end_per_s),
             watermark_per_s: leader.map_or(0, |_| self.watermark_per_s),
-            behind_max: replicas.iter().map(|(_, _, behind)| *behind).max().unwrap_or(0),
+            behind_max: replicas.iter().map(|replica| replica.lag).max().unwrap_or(0),
             bytes: self.size_bytes(),
             moving: self.reassignment_progress(),
             replicas,
@@ -416,21 +447,34 @@ impl ObservedPartition {
 
     /// During a reassignment: the bytes that its new replicas have, and that they will have.
     fn reassignment_progress(&self) -> Option<(u64, u64)> {
-        let total = self.size_bytes();
-        let copied = |broker: &BrokerId| match self.replica_report(*broker) {
-            _ if self.state.isr.contains(broker) => total,
-            report => report.map_or(0, |report| report.size_bytes.min(total)),
+        if !self.state.is_reassigning() {
+            return None;
+        }
+
+        // A replica in the ISR is complete, whatever the size of its log.
+        let full_bytes = self.size_bytes();
+        let copied_bytes = |broker: &BrokerId| {
+            if self.state.isr.contains(broker) {
+                full_bytes
+            } else {
+                self.replica_report(*broker).map_or(0, |report| report.size_bytes.min(full_bytes))
+            }
         };
         let adding = &self.state.adding;
-        self.state
-            .is_reassigning()
-            .then(|| (adding.iter().map(copied).sum(), total.saturating_mul(adding.len() as u64)))
+        Some((adding.iter().map(copied_bytes).sum(), full_bytes.saturating_mul(adding.len() as u64)))
     }
 
+    /// The size of the leader's log, or of the largest replica if the leader has not reported one.
     fn size_bytes(&self) -> u64 {
         let of_leader =
             self.state.leader.and_then(|leader| self.replica_report(leader)).map(|report| report.size_bytes);
         of_leader.or_else(|| self.replica_reports.iter().map(|report| report.size_bytes).max()).unwrap_or(0)
+    }
+
+    /// The lag of a replica, in records.
+    pub(crate) fn replica_lag(&self, broker: BrokerId) -> u64 {
+        let (lag, _) = self.replica_lag_and_divergence(broker);
+        lag
     }
 
     /// The lag of a replica in records, and how many of its own records it will truncate.
@@ -439,14 +483,15 @@ impl ObservedPartition {
         if self.state.leader == Some(broker) {
             return (0, 0);
         }
+
         // Beyond the start of the newest epoch, records of a replica in an older epoch diverge from the leader's.
-        let to_cut = match self.epoch_start {
+        let to_truncate = match self.epoch_start {
             Some((epoch, start)) if report.leader_epoch < epoch && report.log_end > start => report.log_end - start,
             _ => (report.log_end - end).max(0),
         };
-        let shared = report.log_end - to_cut;
+        let common_end = report.log_end - to_truncate;
         let unsigned = |records: i64| u64::try_from(records).unwrap_or(0);
-        (unsigned(end - shared), unsigned(to_cut))
+        (unsigned(end - common_end), unsigned(to_truncate))
     }
 
     fn replica_status(
@@ -469,6 +514,7 @@ impl ObservedPartition {
             BrokerAvailability::Starting => return ReplicaSyncStatus::CatchingUp,
             BrokerAvailability::Up { is_back } => is_back,
         };
+
         if leader == Some(broker) {
             ReplicaSyncStatus::Leader
         } else if report.is_some_and(|report| report.role == observe::ReplicaRole::Truncating) {
@@ -501,6 +547,7 @@ impl ObservedPartition {
                 in_isr: self.state.isr.contains(broker),
             }
         };
+
         let log_start = leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_start);
         PartitionRow {
             name: self.name.clone(),
@@ -525,6 +572,7 @@ impl ObservedPartition {
         }
     }
 
+    /// What the partition waits for, in a few words; empty if there is nothing.
     fn stall_reason(&self, liveness: &LivenessByBroker) -> String {
         let severity = self.counted.severity;
         match (severity, self.blocking_broker(severity, liveness)) {

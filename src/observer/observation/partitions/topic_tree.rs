@@ -3,7 +3,7 @@
 //! Invariants: the sums are updated with each change of a partition. A view costs a pass over the topics, never over partitions.
 
 use super::super::shared_map::CowMap;
-use super::partition::ObservedPartition;
+use super::partition::{CountedReplica, ObservedPartition};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     BrokerReplicaCounts, CollapsedPartitions, PartitionName, PartitionRow, PartitionSeverity, TopicRowSummary,
@@ -53,14 +53,16 @@ impl TopicSums {
         let counted = &partition.counted;
         let step =
             |count: &mut u32, by: bool| *count = if add { *count + u32::from(by) } else { *count - u32::from(by) };
+
         step(&mut self.partitions.partitions, true);
         step(&mut self.partitions.under_replicated, counted.is_under_replicated);
         let rate = counted.watermark_per_s;
         self.records_per_s = if add { self.records_per_s + rate } else { self.records_per_s - rate };
         count_value(&mut self.severities, counted.severity, add);
-        let out_of_sync = counted.replicas.iter().filter(|(_, is_out_of_sync, _)| *is_out_of_sync).count();
+
+        let out_of_sync = counted.replicas.iter().filter(|replica| replica.is_out_of_sync).count();
         count_value(&mut self.replication, (out_of_sync, counted.replicas.len()), add);
-        for (broker, is_out_of_sync, lag) in counted.replicas.iter().copied() {
+        for CountedReplica { broker, is_out_of_sync, lag } in counted.replicas.iter().copied() {
             let counts = self.brokers.entry(broker).or_default();
             step(&mut counts.replicas, true);
             step(&mut counts.leaders, counted.leader == Some(broker));
@@ -80,11 +82,13 @@ impl TopicSums {
     }
 
     pub(super) fn row(&self, topic: &Arc<str>, is_expanded: bool) -> PartitionRow {
+        // The row shows the partition with the most replicas out of sync, and the largest lag of each broker.
         let (out_of_sync, replicas) = self.replication.keys().next_back().copied().unwrap_or_default();
         let brokers = self.brokers.iter().filter(|(_, counts)| counts.replicas > 0).map(|(broker, counts)| {
             let largest = self.lags.range((*broker, 0)..=(*broker, u64::MAX)).next_back();
             (*broker, BrokerReplicaCounts { lag_max: largest.map_or(0, |((_, lag), _)| *lag), ..*counts })
         });
+
         let in_sync = (replicas - out_of_sync, replicas);
         PartitionRow {
             summary: Some(TopicRowSummary { is_expanded, in_sync, brokers: brokers.collect() }),
@@ -133,13 +137,16 @@ impl TopicTree {
     /// The rows of a request. `selected_rank` is the rank of the selected partition, if it is listed. In a collapsed topic its index is
     /// that of the topic's row.
     pub(super) fn window(&self, request: &ViewRequest, selected_rank: Option<usize>) -> TreeWindow<'_> {
+        // Users' topics expand by themselves as far as the table has space.
         let spare_rows = request.table_rows.saturating_sub(self.topics.len());
         let candidates = self.topics.iter().take_while(|(key, _)| spare_rows > 0 && **key != TopicKey::Internal);
         let candidates: Vec<_> = candidates.map(|(_, sums)| (sums.severity(), sums.len())).collect();
         let fitting = topics_to_expand(&candidates, spare_rows);
+
         let is_search = !request.filter.is_empty() && !request.filter.starts_with('!');
         let selected = request.selected.as_ref().filter(|name| name.is_all_of_topic() || selected_rank.is_some());
         let selected = selected.map(TopicKey::of);
+
         let mut window = TreeWindow::default();
         let mut rank = 0;
         for (position, (key, sums)) in self.topics.iter().enumerate() {
@@ -148,12 +155,15 @@ impl TopicTree {
                 TopicKey::Internal => opened.iter().any(|topic| is_internal(topic)),
             });
             let is_expanded = is_search || is_opened || fitting.contains(&position);
+
             let start = window.total;
             window.total += 1 + if is_expanded { sums.len() } else { 0 };
             if window.selected_index.is_none() && selected.as_ref() == Some(key) {
                 let offset = selected_rank.filter(|_| is_expanded).map_or(0, |selected| selected - rank + 1);
                 window.selected_index = Some(start + offset);
             }
+
+            // Of the topic's row and those of its partitions, only the requested ones are added.
             let end = request.first_row.saturating_add(request.row_count).min(window.total);
             window.rows.extend((start.max(request.first_row)..end).map(|index| match index - start {
                 0 => TreeRow { rank, topic: Some((sums, is_expanded)) },

@@ -145,6 +145,7 @@ impl ObservedTopics {
         }
         let topic = self.known.get_mut(name).expect("it was put in");
         let before = self.listing.sort_key(name, topic);
+
         let sums = if is_internal(name) { &mut self.internal } else { &mut self.own };
         let step = |number: &mut u32| *number = if add { *number + 1 } else { *number - 1 };
         let sum = |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
@@ -162,11 +163,14 @@ impl ObservedTopics {
         if counted.moving.is_some() {
             step(&mut topic.moving);
         }
+
         sum(&mut topic.records_per_s, counted.records_per_s);
         sum(&mut topic.bytes, counted.bytes);
         sum(sums.bytes.get_or_insert(0), counted.bytes);
         topic.is_sampled |= topic.records_per_s > 0;
         sums.topics += u32::from(is_new);
+
+        // The row moves if its key has changed.
         let after = self.listing.sort_key(name, topic);
         if (is_new || before != after) && self.listing.matches_filter(name) {
             self.listing.rows.remove(&before);
@@ -203,6 +207,7 @@ impl ObservedTopics {
             return;
         }
         self.sampled_at = Some(slot);
+
         let sampled = self.known.iter().filter(|(_, topic)| topic.is_sampled);
         let names: Vec<Arc<str>> = sampled.map(|(name, _)| Arc::clone(name)).collect();
         for name in &names {
@@ -230,16 +235,19 @@ impl ObservedTopics {
         if *is_unsorted || (request.internal, &request.filter, request.sort) != (*internal, filter, *sort) {
             self.rebuild_listing(request);
         }
+
         let rows = &self.listing.rows;
         let selected = request.selected.as_ref().filter(|name| self.listing.matches_filter(name));
         let selected =
             selected.and_then(|name| self.known.get(name).map(|topic| rows.rank(&self.listing.sort_key(name, topic))));
         let selected_index = selected.unwrap_or(0);
-        let row = |key: &TopicRowKey| self.row(&key.3, request, image, cluster);
+
+        let row = |(.., name): &TopicRowKey| self.row(name, request, image, cluster);
         let detail = rows.iter_from_rank(selected_index).next().and_then(row);
         let window: Vec<TopicRow> =
             rows.iter_from_rank(request.first_row).take(request.row_count).filter_map(row).collect();
         self.rows_touched += window.len() + 1;
+
         TopicListView {
             rows: window,
             first_row: request.first_row,
@@ -253,11 +261,14 @@ impl ObservedTopics {
     }
 
     fn rebuild_listing(&mut self, request: &TopicsViewRequest) {
-        let internal = request.internal;
-        let filter = request.filter.clone();
-        let sort = request.sort;
-        let listing = SortedTopicRows { internal, filter, sort, ..SortedTopicRows::default() };
+        let listing = SortedTopicRows {
+            internal: request.internal,
+            filter: request.filter.clone(),
+            sort: request.sort,
+            ..SortedTopicRows::default()
+        };
         self.rows_touched += self.known.len();
+
         let passing = self.known.iter().filter(|(name, _)| listing.matches_filter(name));
         let rows = passing.map(|(name, topic)| listing.sort_key(name, topic)).collect();
         self.listing = SortedTopicRows { rows, ..listing };
@@ -276,6 +287,7 @@ impl ObservedTopics {
         let config = configs::topic_config(image, cluster, name);
         let policies = [(config.cleanup_compact, "compact"), (config.cleanup_delete, "delete")];
         let cleanup: Vec<&str> = policies.iter().filter(|(is_on, _)| *is_on).map(|(_, word)| *word).collect();
+
         Some(TopicRow {
             name: Arc::clone(name),
             internal: is_internal(name),
@@ -301,6 +313,7 @@ fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -
     let none = BTreeMap::new();
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned())).unwrap_or(&none);
     let entries = config_entries::topic_entries(image, cluster, None, own);
+
     let setting = |entry: config_entries::ConfigEntry| {
         let def = entry.def?;
         let set_by = match entry.source {
@@ -311,6 +324,7 @@ fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -
         };
         Some(TopicConfigRow { name: def.name, value: entry.value, set_by, default: def.default, doc: def.doc })
     };
+
     let mut settings: Vec<TopicConfigRow> = entries.into_iter().filter_map(setting).collect();
     settings.sort_by_key(|setting| (setting.set_by, setting.name));
     settings

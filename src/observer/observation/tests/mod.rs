@@ -4,35 +4,28 @@ use super::*;
 use crate::observation::inputs::partitions::UNCOMMITTED_MAX_MS;
 use crate::observation::partition::PartitionTotalsContribution;
 use crate::observation::snapshot_planner::{ATTENTION_MAX, ROUND_ROBIN_PARTITIONS};
-use kafkarium_base::config::ClusterConfig;
-use kafkarium_base::config::Timing;
+use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource as _, PartitionMetric, ReplicaListKind};
 use kafkarium_command::{Acks, BrokerSelector, CommandCompletionSource as _, PartitionArg, complete, parse_line};
-use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::controller::image::{BrokerImage, TopicImage};
+use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::classic::ClassicGroupState;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
-use kafkarium_engine::observe::CausalEventId;
 use kafkarium_engine::observe::{
-    self, BrokerEvent, BrokerSnapshot, PartitionElectionReason, QuorumNodeStatus, QuorumRole as Role, ReplicaRole,
-    ReplicaStateReport, TruncationReason,
+    self, BrokerEvent, BrokerSnapshot, CausalEventId, PartitionElectionReason, QuorumNodeStatus, QuorumRole as Role,
+    ReplicaRole, ReplicaStateReport, TruncationReason,
 };
-use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_protocol::ids::{DirectoryId, LogId, TopicId};
-use kafkarium_view::ledger::AckedRecordLoss;
-use kafkarium_view::ledger::LedgerReport;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
+use kafkarium_view::ledger::{AckedRecordLoss, LedgerReport};
 use kafkarium_view::{
-    BrokerState, ClusterView, HostCapabilities, LedgerView, TimelineEventKind, ViewChangeLevel, ViewRequest,
-};
-use kafkarium_view::{
-    CommandEffectSeverity, ExplanationSubject, PartitionName, PartitionRowOrder, PartitionSeverity, QuorumRoleView,
-    TopicSort, TopicsViewRequest, ViewTimeMode,
+    BrokerState, ClusterView, CommandEffectSeverity, ExplanationSubject, HostCapabilities, LedgerView, PartitionName,
+    PartitionRowOrder, PartitionSeverity, QuorumRoleView, TimelineEventKind, TopicSort, TopicsViewRequest,
+    ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::collections::BTreeMap;
 use uuid::Uuid;

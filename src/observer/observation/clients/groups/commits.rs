@@ -42,21 +42,27 @@ impl CommitHistory {
     /// Adds a sample. `is_regular` is false around a rebalance, when members commit outside their interval.
     pub(super) fn sample(&mut self, at_ms: u64, committed: Option<i64>, end: i64, is_regular: bool) {
         self.end = end;
-        if std::mem::replace(&mut self.committed, committed) != committed {
+        if self.committed != committed {
+            self.committed = committed;
             let waited_ms = self.waiting.take().map_or(0, |(since_ms, _)| at_ms.saturating_sub(since_ms));
             if is_regular {
                 self.record_commit(at_ms, waited_ms);
             }
         }
+
+        // A wait keeps its start until the next commit, or until no record waits.
         self.waiting = (self.waiting_records() > 0).then(|| self.waiting.unwrap_or((at_ms, end)));
     }
 
     fn record_commit(&mut self, at_ms: u64, waited_ms: u64) {
         self.commits.rotate_right(1);
         self.commits[0] = Some(ObservedCommit { at_ms, lag: self.waiting_records() });
+
         let (longest_ms, ended_ms) = self.longest_wait;
         // A slightly shorter wait confirms the habit. Otherwise it could expire between two commits of one batch.
-        if waited_ms >= longest_ms * 3 / 4 || at_ms > ended_ms + HABIT_MS.max(3 * longest_ms) {
+        let confirms_habit = waited_ms >= longest_ms * 3 / 4;
+        let has_habit_expired = at_ms > ended_ms + HABIT_MS.max(3 * longest_ms);
+        if confirms_habit || has_habit_expired {
             self.longest_wait = (waited_ms, at_ms);
         }
     }

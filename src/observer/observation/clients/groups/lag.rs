@@ -3,10 +3,15 @@
 //! Invariant: every lag in time and every commit rate on any screen comes from these histories.
 
 use super::commits::{CommitHistory, commit_timeout_ms};
-use super::{OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES, TopicAndPartition};
+use super::{
+    OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES, TopicAndPartition,
+    each_committed_offset,
+};
 use crate::meter::TimeSeriesRing;
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, lag};
 use kafkarium_view::{BEHIND_MAX_MS, FIRST_COMMIT_TIMEOUT_MS, GroupState, PartitionName, STUCK_AFTER_MS, StaleLag};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The interval between the lag samples of a partition, and their number: a minute in total.
@@ -23,6 +28,7 @@ const GROWING_LAG_MIN: u64 = 20;
 /// A group rebalances too often with this many rebalances in [`REBALANCES_WINDOW_MS`].
 pub(crate) const REBALANCES_MIN: usize = 3;
 pub(crate) const REBALANCES_WINDOW_MS: u64 = 30_000;
+const MS_PER_MINUTE: u64 = 60_000;
 
 /// The lag of a group in one partition, and how it changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,16 +57,44 @@ impl PartitionLagTrend {
     }
 }
 
-/// The position in a sample of lag and high watermark.
-fn sample_committed_offset((lag, end): &(u64, i64)) -> i64 {
-    end - i64::try_from(*lag).unwrap_or(0)
+/// The lag of a group in one partition at one time. A recording stores it as a pair.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(u64, i64)", into = "(u64, i64)")]
+pub(super) struct LagSample {
+    lag: u64,
+    /// The high watermark.
+    end: i64,
+}
+
+impl LagSample {
+    pub(super) fn new(committed: i64, end: i64) -> LagSample {
+        LagSample { lag: lag(committed, end), end }
+    }
+
+    /// The committed offset, but at most the end. For a share group, the end minus the lag.
+    fn position(&self) -> i64 {
+        self.end - i64::try_from(self.lag).unwrap_or(0)
+    }
+}
+
+impl From<(u64, i64)> for LagSample {
+    fn from((lag, end): (u64, i64)) -> LagSample {
+        LagSample { lag, end }
+    }
+}
+
+impl From<LagSample> for (u64, i64) {
+    fn from(sample: LagSample) -> (u64, i64) {
+        (sample.lag, sample.end)
+    }
 }
 
 /// The rate by which an offset has risen over samples, in records a minute.
-fn offset_rate_per_minute(samples: &[(u64, i64)], offset: fn(&(u64, i64)) -> i64) -> u64 {
+fn offset_rate_per_minute(samples: &[LagSample], offset: fn(&LagSample) -> i64) -> u64 {
     let [first, .., last] = samples else { return 0 };
-    u64::try_from(offset(last) - offset(first)).unwrap_or(0).saturating_mul(60_000)
-        / ((samples.len() as u64 - 1) * PARTITION_SAMPLE_MS)
+    let records = u64::try_from(offset(last) - offset(first)).unwrap_or(0);
+    let period_ms = (samples.len() as u64 - 1) * PARTITION_SAMPLE_MS;
+    records.saturating_mul(MS_PER_MINUTE) / period_ms
 }
 
 /// Whether a lag grows: even after its commits, the group is further behind than before. A group that usually drops from this lag
@@ -68,11 +102,15 @@ fn offset_rate_per_minute(samples: &[(u64, i64)], offset: fn(&(u64, i64)) -> i64
 fn is_growing(history: &[u64]) -> bool {
     let Some(start) = history.len().checked_sub(2 * TREND_SAMPLES) else { return false };
     let lowest = |samples: &[u64]| samples.iter().copied().min().unwrap_or(0);
-    let (before, recent) = history[start..].split_at(TREND_SAMPLES);
-    let before = lowest(before);
+    let (earlier, recent) = history[start..].split_at(TREND_SAMPLES);
+    let before = lowest(earlier);
     let now = lowest(recent);
+
+    // A rise of up to 2 % of a small lag does not count.
+    let tolerance = (before / 50).min(GROWING_LAG_MIN);
+    // One commit has already cut a lag of at least two thirds of this one to a quarter.
     let is_usual = history.windows(2).any(|pair| pair[0] * 3 >= now * 2 && pair[1] * 4 <= pair[0]);
-    now >= GROWING_LAG_MIN && now > before + (before / 50).min(GROWING_LAG_MIN) && !is_usual
+    now >= GROWING_LAG_MIN && now > before + tolerance && !is_usual
 }
 
 impl ObservedGroups {
@@ -147,59 +185,88 @@ impl ObservedGroup {
         self.snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE)
     }
 
+    /// Adds the present lag to the histories, and judges its trend if that is due.
     pub(super) fn sample_lag(&mut self, at_ms: u64, context: &dyn ObservedGroupLookups) {
-        let offsets = self.snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
-        let committed = offsets.filter_map(|(topic, (partition, committed))| {
-            let end = context.high_watermark(topic, *partition)?;
-            Some(((Arc::clone(topic), *partition), (lag(committed.offset, end), end)))
-        });
-        let shared =
-            if self.is_share_group() { context.share_partition_lags(&self.snapshot.group) } else { Vec::new() };
-        let shared = shared.into_iter().map(|one| ((one.name.topic, one.name.partition), (one.lag, one.end)));
-        let samples: Vec<(TopicAndPartition, (u64, i64))> = committed.chain(shared).collect();
-        self.lag = samples.iter().map(|(_, (lag, _))| *lag).reduce(|sum, lag| sum + lag);
-        if samples.len() < self.histories.len() {
-            // A topic or an offset was deleted.
-            self.histories.retain(|known, _| samples.iter().any(|(key, _)| key == known));
-        }
-        let has_moved_back = |(key, sample): &(TopicAndPartition, (u64, i64))| {
-            let before = self.histories.get(key).and_then(|history| history.newest_samples(1).pop());
-            before.is_some_and(|before| {
-                sample_committed_offset(sample) < sample_committed_offset(&before) && sample.0 > before.0
-            })
-        };
-        if samples.iter().any(has_moved_back) {
-            // After a reset, the history says nothing about the group's rate.
+        let samples = self.current_samples(context);
+
+        // Without a sample the lag is unknown, not zero.
+        self.lag = samples.iter().map(|(_, sample)| sample.lag).reduce(|sum, lag| sum + lag);
+        self.forget_deleted_partitions(&samples);
+
+        // After a reset, the history says nothing about the group's rate.
+        if samples.iter().any(|(partition, sample)| self.was_reset(partition, *sample)) {
             self.histories.clear();
             self.commits.clear();
             self.is_lag_growing = false;
         }
+
+        // Commits are only followed in the topics that the group still reads, and only these count for its trend.
         self.sample_commits(at_ms, &samples, context);
-        let subscribed_lag =
-            samples.iter().filter(|(key, _)| self.commits.contains_key(key)).map(|(_, (lag, _))| lag).sum();
-        for (key, sample) in samples {
+        let subscribed = samples.iter().filter(|(partition, _)| self.commits.contains_key(partition));
+        self.lag_history.push(at_ms, subscribed.map(|(_, sample)| sample.lag).sum());
+        for (partition, sample) in samples {
             let empty = || TimeSeriesRing::new(PARTITION_SAMPLE_MS, PARTITION_SAMPLES);
-            self.histories.entry(key).or_insert_with(empty).push(at_ms, sample);
+            self.histories.entry(partition).or_insert_with(empty).push(at_ms, sample);
         }
         self.deleted_unread = self.count_deleted_unread(context);
-        self.lag_history.push(at_ms, subscribed_lag);
+
         // A trend takes seconds to see, so the histories are not checked each time.
-        let sample = at_ms / PARTITION_SAMPLE_MS;
-        if sample != std::mem::replace(&mut self.checked_at, sample) {
-            self.commit_interval_ms = self.commits.values().filter_map(CommitHistory::interval_ms).max();
-            self.is_stuck = self.has_stalled_member(at_ms);
-            let behind_ms =
-                self.subscribed_lag_trends().try_fold(0, |oldest_ms, trend| Some(trend.behind_ms?.max(oldest_ms)));
-            self.behind_ms = behind_ms;
-            let is_behind = behind_ms.is_none_or(|ms| ms >= COMMIT_DELAY_MS);
-            let grows = is_behind && self.has_growing_lag(at_ms);
-            if grows {
-                self.grew_at_ms = at_ms;
-            }
-            // One commit does not end the verdict, unless the group has caught up.
-            self.is_lag_growing =
-                grows || self.is_lag_growing && is_behind && at_ms < self.grew_at_ms + COMMIT_DELAY_MS;
+        let slot = at_ms / PARTITION_SAMPLE_MS;
+        if slot != self.checked_at {
+            self.checked_at = slot;
+            self.judge_progress(at_ms);
         }
+    }
+
+    /// The lag in each partition with a committed offset or records of a share group, if its end is known.
+    fn current_samples(&self, context: &dyn ObservedGroupLookups) -> Vec<(TopicAndPartition, LagSample)> {
+        let mut samples = Vec::new();
+        for (topic, number, committed) in each_committed_offset(&self.snapshot) {
+            if let Some(end) = context.high_watermark(topic, number) {
+                samples.push(((Arc::clone(topic), number), LagSample::new(committed, end)));
+            }
+        }
+
+        if self.is_share_group() {
+            for share in context.share_partition_lags(&self.snapshot.group) {
+                samples.push(((share.name.topic, share.name.partition), LagSample { lag: share.lag, end: share.end }));
+            }
+        }
+        samples
+    }
+
+    /// Drops the histories of partitions whose topic or committed offset was deleted.
+    fn forget_deleted_partitions(&mut self, samples: &[(TopicAndPartition, LagSample)]) {
+        if samples.len() < self.histories.len() {
+            self.histories.retain(|known, _| samples.iter().any(|(partition, _)| partition == known));
+        }
+    }
+
+    /// Whether the committed offset has moved back. A truncated log moves the position back too, but does not raise the lag.
+    fn was_reset(&self, partition: &TopicAndPartition, sample: LagSample) -> bool {
+        let before = self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
+        before.is_some_and(|before| sample.position() < before.position() && sample.lag > before.lag)
+    }
+
+    /// Decides whether the group is stuck, and whether its lag grows. Each step uses the results of those before it.
+    fn judge_progress(&mut self, at_ms: u64) {
+        self.commit_interval_ms = self.commits.values().filter_map(CommitHistory::interval_ms).max();
+        self.is_stuck = self.has_stalled_member(at_ms);
+
+        // The age is unknown if it is unknown in any partition.
+        let behind_ms =
+            self.subscribed_lag_trends().try_fold(0, |oldest_ms, trend| Some(trend.behind_ms?.max(oldest_ms)));
+        self.behind_ms = behind_ms;
+
+        let is_behind = behind_ms.is_none_or(|ms| ms >= COMMIT_DELAY_MS);
+        let grows = is_behind && self.has_growing_lag(at_ms);
+        if grows {
+            self.grew_at_ms = at_ms;
+        }
+
+        // One commit does not end the verdict, unless the group has caught up.
+        let grew_lately = self.is_lag_growing && at_ms < self.grew_at_ms + COMMIT_DELAY_MS;
+        self.is_lag_growing = grows || (grew_lately && is_behind);
     }
 
     /// Whether the group still reads a topic. It keeps the offsets of a topic that its members have left.
@@ -218,33 +285,37 @@ impl ObservedGroup {
     fn sample_commits(
         &mut self,
         at_ms: u64,
-        lags: &[(TopicAndPartition, (u64, i64))],
+        samples: &[(TopicAndPartition, LagSample)],
         context: &dyn ObservedGroupLookups,
     ) {
-        // An attached cluster can report a commit before the end that it has reached. The sample would show two commits then.
-        let reported =
+        let reported_offset =
             |(topic, number): &TopicAndPartition| Some(self.snapshot.offsets.get(topic)?.get(number)?.offset);
-        let committed = lags
-            .iter()
-            .filter(|((topic, _), _)| self.is_subscribed_to(topic))
-            .map(|(key, sample)| (key, reported(key).or(Some(sample_committed_offset(sample))), sample.1));
+        let is_regular = matches!(self.state, GroupState::Stable | GroupState::Empty) && at_ms > self.since_ms;
+        let mut sampled = BTreeMap::new();
+        let mut add = |partition: &TopicAndPartition, committed: Option<i64>, end: i64| {
+            let mut history =
+                self.commits.get(partition).copied().unwrap_or_else(|| CommitHistory::new(committed, end));
+            history.sample(at_ms, committed, end, is_regular);
+            sampled.insert(partition.clone(), history);
+        };
+
+        for (partition, sample) in samples.iter().filter(|((topic, _), _)| self.is_subscribed_to(topic)) {
+            // An attached cluster can report a commit before the end that it has reached. The position would show two commits then.
+            add(partition, Some(reported_offset(partition).unwrap_or(sample.position())), sample.end);
+        }
+
         // An attached cluster reports the offsets of a group later than its members.
         let knows_offsets = !self.is_share_group() && self.measured_ms != Some(0);
-        let lacks_offset = |(topic, number): &&TopicAndPartition| {
-            knows_offsets && self.snapshot.offsets.get(topic).is_none_or(|all| !all.contains_key(number))
-        };
-        let uncommitted = self
-            .owners
-            .keys()
-            .filter(lacks_offset)
-            .filter_map(|key| Some((key, None, context.high_watermark(&key.0, key.1)?)));
-        let is_regular = matches!(self.state, GroupState::Stable | GroupState::Empty) && at_ms > self.since_ms;
-        let sampled = committed.chain(uncommitted).map(|(key, offset, end)| {
-            let mut history = self.commits.get(key).copied().unwrap_or_else(|| CommitHistory::new(offset, end));
-            history.sample(at_ms, offset, end, is_regular);
-            (key.clone(), history)
-        });
-        self.commits = sampled.collect();
+        for partition @ (topic, number) in self.owners.keys() {
+            if knows_offsets
+                && reported_offset(partition).is_none()
+                && let Some(end) = context.high_watermark(topic, *number)
+            {
+                add(partition, None, end);
+            }
+        }
+
+        self.commits = sampled;
     }
 
     /// The records that wait for a commit in the partitions that it reads.
@@ -254,8 +325,8 @@ impl ObservedGroup {
 
     /// The age of a record that its commit interval explains, in milliseconds.
     pub(super) fn usual_delay_ms(&self) -> u64 {
-        COMMIT_DELAY_MS
-            .max(self.commit_interval_ms.map_or(0, |interval_ms| interval_ms * 3 / 2 + 2 * PARTITION_SAMPLE_MS))
+        let Some(interval_ms) = self.commit_interval_ms else { return COMMIT_DELAY_MS };
+        COMMIT_DELAY_MS.max(interval_ms * 3 / 2 + 2 * PARTITION_SAMPLE_MS)
     }
 
     /// Whether consumers commit without being members, because they assign partitions to themselves.
@@ -263,11 +334,14 @@ impl ObservedGroup {
         self.active_ms.is_some_and(|ms| ms > self.since_ms && now_ms < ms + 2 * self.usual_delay_ms())
     }
 
+    /// Whether its lag rises by more than its commit interval explains.
     fn has_growing_lag(&self, at_ms: u64) -> bool {
-        // The samples before the first known lag are zeros.
-        let known = self.histories.values().map(|history| history.len()).max().unwrap_or(0).saturating_sub(1);
-        let rises =
-            is_growing(&self.lag_history.newest_samples((known * SAMPLES / PARTITION_SAMPLES).next_multiple_of(2)));
+        // The samples of the whole group before the first known lag are zeros, so only those since then are used.
+        let known_intervals = self.histories.values().map(|history| history.len()).max().unwrap_or(0).saturating_sub(1);
+        let known_samples = (known_intervals * SAMPLES / PARTITION_SAMPLES).next_multiple_of(2);
+        let rises = is_growing(&self.lag_history.newest_samples(known_samples));
+
+        // If no commit is to be expected, its interval explains nothing.
         let recent_rebalances =
             self.rebalances.iter().filter(|one| one.generation.is_some() && at_ms < one.at_ms + REBALANCES_WINDOW_MS);
         let cannot_commit = match self.state {
@@ -275,15 +349,18 @@ impl ObservedGroup {
             GroupState::Stable => false,
             _ => at_ms >= self.stable_until_ms.unwrap_or(self.since_ms) + COMMIT_DELAY_MS,
         };
+        if cannot_commit || recent_rebalances.count() >= REBALANCES_MIN {
+            return rises;
+        }
+
         match self.commit_interval_ms {
-            _ if cannot_commit || recent_rebalances.count() >= REBALANCES_MIN => rises,
             None => rises && self.behind_ms >= Some(FIRST_COMMIT_TIMEOUT_MS),
             Some(0..=COMMIT_DELAY_MS) => rises && self.behind_ms.is_none_or(|ms| ms >= self.usual_delay_ms()),
+            // Between rare commits the lag always rises.
             Some(interval_ms) => {
-                rises
-                    && self.behind_ms >= Some(commit_timeout_ms(Some(interval_ms)))
-                    && (self.is_stuck || at_ms < self.since_ms + interval_ms)
-                    || self.falls_behind_at_commits(interval_ms)
+                let is_overdue = self.behind_ms >= Some(commit_timeout_ms(Some(interval_ms)));
+                let has_new_state = at_ms < self.since_ms + interval_ms;
+                (rises && is_overdue && (self.is_stuck || has_new_state)) || self.falls_behind_at_commits(interval_ms)
             }
         }
     }
@@ -291,50 +368,58 @@ impl ObservedGroup {
     /// Whether each commit in a partition leaves a larger lag, and the last one has left the records of a whole interval.
     fn falls_behind_at_commits(&self, interval_ms: u64) -> bool {
         self.commits.iter().any(|(key, commits)| {
-            let per_interval = || Some(self.lag_trend(key)?.written_per_min.saturating_mul(interval_ms) / 60_000);
+            let per_interval =
+                || Some(self.lag_trend(key)?.written_per_min.saturating_mul(interval_ms) / MS_PER_MINUTE);
             commits.rising_lag().is_some_and(|lag| lag >= GROWING_LAG_MIN && Some(lag) >= per_interval())
         })
     }
 
+    /// The records between its committed offsets and the starts of the logs, in the topics that it reads.
     pub(super) fn count_deleted_unread(&self, context: &dyn ObservedGroupLookups) -> u64 {
         if self.lag == Some(0) {
             return 0;
         }
-        let offsets = self.snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
-        let valid = offsets
-            .filter(|(_, (_, committed))| committed.offset >= 0)
-            .filter(|(topic, _)| self.is_subscribed_to(topic));
-        valid
-            .filter_map(|(topic, (number, committed))| Some(lag(committed.offset, context.log_start(topic, *number)?)))
+
+        each_committed_offset(&self.snapshot)
+            .filter(|(topic, _, committed)| *committed >= 0 && self.is_subscribed_to(topic))
+            .filter_map(|(topic, number, committed)| Some(lag(committed, context.log_start(topic, number)?)))
             .sum()
     }
 
     fn lag_trend(&self, key: &TopicAndPartition) -> Option<PartitionLagTrend> {
         let history = self.histories.get(key)?;
         let recent = history.newest_samples(COMMITS_SAMPLES);
-        // A rate needs whole intervals.
+        let newest = *recent.last()?;
+        let position = newest.position();
+
+        // The rate of a group that commits rarely needs a whole interval.
         let rare_interval_ms = self.commit_interval_ms.filter(|ms| *ms > COMMIT_DELAY_MS);
         let of_interval =
             rare_interval_ms.map(|ms| history.newest_samples(ms.div_ceil(PARTITION_SAMPLE_MS) as usize + 1));
-        let last @ (lag, end) = *recent.last()?;
-        let name = PartitionName { topic: Arc::clone(&key.0), partition: key.1 };
-        let position = sample_committed_offset(&last);
-        let mut lately = recent.iter().rev().take(usize::try_from(STUCK_AFTER_MS / PARTITION_SAMPLE_MS).ok()? + 1);
+        let committed_per_min = offset_rate_per_minute(of_interval.as_ref().unwrap_or(&recent), LagSample::position);
+
+        let samples_until_stuck = (STUCK_AFTER_MS / PARTITION_SAMPLE_MS) as usize + 1;
+        let has_moved = recent.iter().rev().take(samples_until_stuck).any(|sample| sample.position() != position);
+        let is_between_rare_commits = rare_interval_ms.is_some() && self.overdue_ms(key) == 0;
+
+        let (topic, number) = key;
+        let name = PartitionName { topic: Arc::clone(topic), partition: *number };
         Some(PartitionLagTrend {
-            behind_ms: self.time_lag_ms(&name, position, end),
-            written_per_min: offset_rate_per_minute(&recent, |(_, end)| *end),
-            committed_per_min: offset_rate_per_minute(of_interval.as_ref().unwrap_or(&recent), sample_committed_offset),
-            is_advancing: lately.any(|sample| sample_committed_offset(sample) != position)
-                || rare_interval_ms.is_some() && self.overdue_ms(key) == 0,
-            waited_ms: self
-                .commits
-                .get(key)
-                .map_or(0, |commits| commits.waited_ms(self.checked_at * PARTITION_SAMPLE_MS)),
+            behind_ms: self.time_lag_ms(&name, position, newest.end),
+            written_per_min: offset_rate_per_minute(&recent, |sample| sample.end),
+            committed_per_min,
+            is_advancing: has_moved || is_between_rare_commits,
+            waited_ms: self.commits.get(key).map_or(0, |commits| commits.waited_ms(self.checked_at_ms())),
             usual_delay_ms: self.usual_delay_ms(),
             name,
             position,
-            lag,
+            lag: newest.lag,
         })
+    }
+
+    /// The time of the last check, rounded down to a sample.
+    fn checked_at_ms(&self) -> u64 {
+        self.checked_at * PARTITION_SAMPLE_MS
     }
 
     /// The trends of its partitions in a topic.
@@ -360,37 +445,40 @@ impl ObservedGroup {
         if committed >= end {
             return Some(0);
         }
+
         let history = self.histories.get(&(Arc::clone(&name.topic), name.partition))?.newest_samples(PARTITION_SAMPLES);
-        let slots = history.iter().rev().position(|(_, end)| *end <= committed);
-        match slots {
-            Some(slots) => Some(slots as u64 * PARTITION_SAMPLE_MS),
-            // The offset is older than the history: records are taken to have arrived at the same rate before it.
-            None if history.len() >= COMMITS_SAMPLES / 2 => {
-                let known_ms = (history.len() as u64 - 1) * PARTITION_SAMPLE_MS;
-                let earlier_ms = lag(committed, history[0].1)
-                    .saturating_mul(60_000)
-                    .checked_div(offset_rate_per_minute(&history, |(_, end)| *end));
-                let is_full = history.len() == PARTITION_SAMPLES;
-                earlier_ms
-                    .map(|ms| known_ms + ms.next_multiple_of(PARTITION_SAMPLE_MS))
-                    .or(is_full.then_some(BEHIND_MAX_MS))
-            }
-            None => None,
+        if let Some(samples_ago) = history.iter().rev().position(|sample| sample.end <= committed) {
+            return Some(samples_ago as u64 * PARTITION_SAMPLE_MS);
+        }
+        if history.len() < COMMITS_SAMPLES / 2 {
+            return None;
+        }
+
+        // The offset is older than the history: records are taken to have arrived at the same rate before it.
+        let known_ms = (history.len() as u64 - 1) * PARTITION_SAMPLE_MS;
+        let earlier_records = lag(committed, history[0].end);
+        let written_per_min = offset_rate_per_minute(&history, |sample| sample.end);
+        match earlier_records.saturating_mul(MS_PER_MINUTE).checked_div(written_per_min) {
+            Some(earlier_ms) => Some(known_ms + earlier_ms.next_multiple_of(PARTITION_SAMPLE_MS)),
+            // Nothing was written during the whole history.
+            None => (history.len() == PARTITION_SAMPLES).then_some(BEHIND_MAX_MS),
         }
     }
 
     /// How long records have waited for a commit at the last check; 0 if the group's commit interval explains that.
     pub(super) fn overdue_ms(&self, key: &TopicAndPartition) -> u64 {
         let Some(commits) = self.commits.get(key) else { return 0 };
-        let waited_ms = commits.waited_ms(self.checked_at * PARTITION_SAMPLE_MS);
+        let waited_ms = commits.waited_ms(self.checked_at_ms());
         if waited_ms >= commit_timeout_ms(commits.interval_ms().or(self.commit_interval_ms)) { waited_ms } else { 0 }
     }
 
+    /// The last minute of its lag in a partition, as the highest lag in each of `samples` periods.
     pub(super) fn partition_lag_history(&self, name: &PartitionName, samples: usize) -> Vec<u64> {
         let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else { return Vec::new() };
-        let most = |samples: &[(u64, i64)]| samples.iter().copied().max_by_key(|(lag, _)| *lag).unwrap_or((0, 0));
+        let highest =
+            |samples: &[LagSample]| samples.iter().copied().max_by_key(|sample| sample.lag).unwrap_or_default();
         let window_ms = PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64;
-        history.downsample_latest(window_ms, samples.max(1), most).into_iter().map(|(lag, _)| lag).collect()
+        history.downsample_latest(window_ms, samples.max(1), highest).into_iter().map(|sample| sample.lag).collect()
     }
 }
 

@@ -30,6 +30,7 @@ use kafkarium_view::{
     GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsScreenData,
     GroupsViewParameters, PartitionName, RebalanceOutcome, StuckGroup,
 };
+use lag::LagSample;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -50,6 +51,8 @@ const OFFSETS_STALE_MS: u64 = 10_000;
 /// The approximate sizes of a map entry and of a member.
 const ENTRY_BYTES: usize = 64;
 const MEMBER_BYTES: usize = 512;
+/// The entries that a node of a `BTreeMap` has space for.
+const MAP_NODE_ENTRIES: usize = 11;
 
 /// A partition, by its topic's name and its number.
 type TopicAndPartition = (Arc<str>, i32);
@@ -74,7 +77,7 @@ struct ObservedGroup {
     #[serde(with = "crate::once")]
     owners: Arc<BTreeMap<TopicAndPartition, Arc<str>>>,
     /// Lag and high watermark of each partition with a committed offset.
-    histories: BTreeMap<TopicAndPartition, TimeSeriesRing<(u64, i64)>>,
+    histories: BTreeMap<TopicAndPartition, TimeSeriesRing<LagSample>>,
     /// The commits in each partition that it reads.
     #[serde(default)]
     commits: BTreeMap<TopicAndPartition, commits::CommitHistory>,
@@ -113,6 +116,15 @@ pub(crate) struct ObservedGroupStatus {
     pub(crate) coordinator: BrokerId,
     pub(crate) since_ms: u64,
     pub(crate) rebalancing: Option<CausalEventId>,
+}
+
+/// A group that reads a topic, or has read it.
+#[derive(Debug)]
+pub(crate) struct TopicReader {
+    pub(crate) group: Arc<str>,
+    pub(crate) members: usize,
+    /// Its lag in that topic, in records.
+    pub(crate) lag: u64,
 }
 
 /// The data that groups need from partitions and coordinators.
@@ -178,19 +190,16 @@ pub fn group_predicate_stats(
             PredicateGroupState::Rebalancing
         }
     };
-    let committed: Vec<(PartitionArg, i64)> = snapshot
-        .offsets
-        .iter()
-        .flat_map(|(topic, all)| {
-            let named = |partition: &i32| PartitionArg { topic: topic.to_string(), partition: *partition };
-            all.iter().map(move |(partition, committed)| (named(partition), committed.offset))
-        })
+
+    let committed: Vec<(PartitionArg, i64)> = each_committed_offset(snapshot)
+        .map(|(topic, partition, offset)| (PartitionArg { topic: topic.to_string(), partition }, offset))
         .collect();
-    let behind = committed
-        .iter()
-        .map(|(partition, offset)| Some(lag(*offset, high_watermark(&partition.topic, partition.partition)?)));
     // The sum is only known if the lag of every partition is.
-    let lag = behind.sum::<Option<u64>>().filter(|_| !committed.is_empty()).and_then(|lag| i64::try_from(lag).ok());
+    let total_lag: Option<u64> = each_committed_offset(snapshot)
+        .map(|(topic, partition, offset)| Some(lag(offset, high_watermark(topic, partition)?)))
+        .sum();
+    let lag = total_lag.filter(|_| !committed.is_empty()).and_then(|lag| i64::try_from(lag).ok());
+
     let generation = (snapshot.generation >= 0).then_some(snapshot.generation);
     let members = snapshot.members.len();
     let is_share_group = snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
@@ -219,17 +228,45 @@ impl ObservedGroups {
         &mut self,
         broker: BrokerId,
         at_ms: u64,
-        snapshot: &[GroupSnapshot],
+        reported: &[GroupSnapshot],
         requested: Option<&[Arc<str>]>,
         context: &dyn ObservedGroupLookups,
     ) {
-        let names: BTreeSet<&str> = snapshot.iter().map(|group| &*group.group).collect();
-        // The broker is still the coordinator and does not report the group: it was deleted, or never persisted.
+        self.remove_deleted(broker, reported, requested, context);
+
+        for group in reported {
+            let new = || Arc::new(ObservedGroup::new(group, broker, at_ms));
+            let known = self.known.entry(Arc::clone(&group.group)).or_insert_with(new);
+
+            // A former coordinator that does not know yet that it was replaced is ignored.
+            let is_coordinator = context.coordinator(group.partition).is_none_or(|coordinator| coordinator == broker);
+            if known.coordinator != broker && !is_coordinator {
+                continue;
+            }
+
+            // Recorded states share a group until it changes.
+            let previous_ms = self.reported_at.insert(Arc::clone(&group.group), at_ms).unwrap_or(at_ms);
+            if !known.is_unchanged(group, broker, at_ms, context) {
+                Arc::make_mut(known).apply_snapshot(group, broker, previous_ms, at_ms, context);
+            }
+        }
+    }
+
+    /// Removes the groups that a broker still coordinates and does not report: they were deleted, or never persisted.
+    fn remove_deleted(
+        &mut self,
+        broker: BrokerId,
+        reported: &[GroupSnapshot],
+        requested: Option<&[Arc<str>]>,
+        context: &dyn ObservedGroupLookups,
+    ) {
+        let reported_names: BTreeSet<&str> = reported.iter().map(|group| &*group.group).collect();
         let is_deleted = |name: &str, known: &ObservedGroup| {
             known.coordinator == broker
-                && !names.contains(name)
+                && !reported_names.contains(name)
                 && context.coordinator(known.snapshot.partition) == Some(broker)
         };
+
         match requested {
             None => {
                 self.known.retain(|name, known| !is_deleted(name, known));
@@ -242,19 +279,6 @@ impl ObservedGroups {
                         self.reported_at.remove(name);
                     }
                 }
-            }
-        }
-        for group in snapshot {
-            // A former coordinator that does not know yet that it was replaced is ignored.
-            let is_coordinator = context.coordinator(group.partition).is_none_or(|coordinator| coordinator == broker);
-            let new = || Arc::new(ObservedGroup::new(group, broker, at_ms));
-            let known = self.known.entry(Arc::clone(&group.group)).or_insert_with(new);
-            if known.coordinator != broker && !is_coordinator {
-                continue;
-            }
-            let previous_ms = self.reported_at.insert(Arc::clone(&group.group), at_ms).unwrap_or(at_ms);
-            if !known.is_unchanged(group, broker, at_ms, context) {
-                Arc::make_mut(known).apply_snapshot(group, broker, previous_ms, at_ms, context);
             }
         }
     }
@@ -272,6 +296,7 @@ impl ObservedGroups {
         if request.by_lag {
             shown.sort_by_key(|(_, known)| std::cmp::Reverse(known.lag));
         }
+
         let is_selected = |(name, _): &(&Arc<str>, &Arc<ObservedGroup>)| request.selected.as_ref() == Some(*name);
         let selected_index = shown.iter().position(is_selected).unwrap_or(0);
         let rows = shown.iter().skip(request.first_row).take(request.row_count);
@@ -311,28 +336,26 @@ impl ObservedGroups {
         readers.take(limit).collect()
     }
 
-    /// The groups that have committed an offset for a topic or read it: their names, numbers of members and lags there. Groups with members come
-    /// first.
-    pub(crate) fn groups_reading_topic(
-        &self,
-        topic: &str,
-        context: &dyn ObservedGroupLookups,
-    ) -> Vec<(Arc<str>, usize, u64)> {
-        let user = |(name, known): (&Arc<str>, &Arc<ObservedGroup>)| {
-            let reads = known.snapshot.members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
-            let committed = known.snapshot.offsets.get(topic);
-            if committed.is_none() && !reads {
-                return None;
+    /// The groups that have committed an offset for a topic or read it. Groups with members come first.
+    pub(crate) fn groups_reading_topic(&self, topic: &str, context: &dyn ObservedGroupLookups) -> Vec<TopicReader> {
+        let mut readers = Vec::new();
+        for (name, known) in &self.known {
+            let members = &known.snapshot.members;
+            let is_assigned = members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
+            let offsets = known.snapshot.offsets.get(topic);
+            if offsets.is_none() && !is_assigned {
+                continue;
             }
-            let committed = committed.into_iter().flatten();
-            let behind = committed.filter_map(|(partition, committed)| {
-                Some(lag(committed.offset, context.high_watermark(topic, *partition)?))
-            });
-            Some((Arc::clone(name), known.snapshot.members.len(), behind.sum()))
-        };
-        let mut users: Vec<_> = self.known.iter().filter_map(user).collect();
-        users.sort_by_key(|(_, members, _)| *members == 0);
-        users
+
+            let lags = offsets
+                .into_iter()
+                .flatten()
+                .filter_map(|(number, committed)| Some(lag(committed.offset, context.high_watermark(topic, *number)?)));
+            readers.push(TopicReader { group: Arc::clone(name), members: members.len(), lag: lags.sum() });
+        }
+
+        readers.sort_by_key(|reader| reader.members == 0);
+        readers
     }
 
     /// The committed offsets of a group, by topic and partition.
@@ -346,36 +369,7 @@ impl ObservedGroups {
         now_ms: u64,
         context: &dyn ObservedGroupLookups,
     ) -> Vec<PipelineConsumerGroup> {
-        let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
-        let input = |known: &Arc<ObservedGroup>| {
-            let mut input = PipelineConsumerGroup::from_snapshot(&known.snapshot, high_watermark);
-            if known.is_share_group() {
-                input.add_share_lags(
-                    context.share_partition_lags(&input.name).iter().map(|one| (&one.name.topic, one.lag)),
-                );
-            }
-            for (topic, waiting) in &mut input.waiting {
-                if known.has_stale_offsets(now_ms) {
-                    // Against a newer high watermark, an old offset gives a lag that may be long gone.
-                    waiting.records = None;
-                    waiting.stale = known.stale_lag(
-                        known.topic_lag_trends(topic).map(|trend| trend.lag).reduce(|sum, lag| sum + lag),
-                        now_ms,
-                    );
-                    continue;
-                }
-                let trends: Vec<PartitionLagTrend> = known.topic_lag_trends(topic).collect();
-                let commits_per_s = trends
-                    .iter()
-                    .map(|trend| trend.committed_per_min)
-                    .reduce(|sum, rate| sum + rate)
-                    .map(|sum| sum / 60);
-                waiting.commits_per_s = commits_per_s.filter(|_| known.knows_commit_rate());
-                waiting.behind_ms = trends.iter().filter_map(|trend| trend.behind_ms).max();
-            }
-            input
-        };
-        self.known.values().map(input).collect()
+        self.known.values().map(|known| known.pipeline_input(now_ms, context)).collect()
     }
 
     /// Whether a group has a lag, as far as it is known.
@@ -472,42 +466,73 @@ impl ObservedGroup {
         at_ms: u64,
         context: &dyn ObservedGroupLookups,
     ) -> bool {
-        let is_same = || self.coordinator == broker && *self.snapshot == *snapshot;
-        let lags = || snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
-        let is_read = |(topic, (partition, committed)): (&Arc<str>, (&i32, &CommittedOffset))| {
-            let known = self.histories.get(&(Arc::clone(topic), *partition));
-            match (context.high_watermark(topic, *partition), known) {
-                (Some(end), Some(known)) => known.is_redundant_sample(at_ms, (lag(committed.offset, end), end)),
-                (None, known) => known.is_none(),
-                (Some(_), None) => false,
-            }
-        };
-        let is_checked =
-            !(self.is_stuck || self.is_lag_growing) || context.offsets_reported_ms(&snapshot.group).is_none();
+        if self.coordinator != broker || *self.snapshot != *snapshot {
+            return false;
+        }
+
+        // In an attached cluster, a verdict ends when the offsets behind it become too old.
+        let verdict_can_expire =
+            (self.is_stuck || self.is_lag_growing) && context.offsets_reported_ms(&snapshot.group).is_some();
         // The wait of a member's records grows with time alone.
         let awaits_commit = self.owners.keys().any(|key| {
             !self.histories.contains_key(key)
                 || self.commits.get(key).is_some_and(|commits| commits.waited_ms(at_ms) > 0)
         });
-        is_same()
-            && is_checked
-            && !awaits_commit
-            && self.lag_history.is_redundant_sample(at_ms, self.lag.unwrap_or(0))
-            && lags().all(is_read)
+        if verdict_can_expire || awaits_commit {
+            return false;
+        }
+
+        let has_same_lag = |topic: &Arc<str>, number: i32, committed: i64| match (
+            context.high_watermark(topic, number),
+            self.histories.get(&(Arc::clone(topic), number)),
+        ) {
+            (Some(end), Some(history)) => history.is_redundant_sample(at_ms, LagSample::new(committed, end)),
+            (None, history) => history.is_none(),
+            (Some(_), None) => false,
+        };
+        self.lag_history.is_redundant_sample(at_ms, self.lag.unwrap_or(0))
+            && each_committed_offset(snapshot).all(|(topic, number, committed)| has_same_lag(topic, number, committed))
             && self.deleted_unread == self.count_deleted_unread(context)
+    }
+
+    /// Its lag and its commit rate in each topic.
+    fn pipeline_input(&self, now_ms: u64, context: &dyn ObservedGroupLookups) -> PipelineConsumerGroup {
+        let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
+        let mut input = PipelineConsumerGroup::from_snapshot(&self.snapshot, high_watermark);
+        if self.is_share_group() {
+            let shares = context.share_partition_lags(&input.name);
+            input.add_share_lags(shares.iter().map(|share| (&share.name.topic, share.lag)));
+        }
+
+        for (topic, waiting) in &mut input.waiting {
+            let trends: Vec<PartitionLagTrend> = self.topic_lag_trends(topic).collect();
+            if self.has_stale_offsets(now_ms) {
+                // Against a newer high watermark, an old offset gives a lag that may be long gone.
+                let last_lag = trends.iter().map(|trend| trend.lag).reduce(|sum, lag| sum + lag);
+                waiting.records = None;
+                waiting.stale = self.stale_lag(last_lag, now_ms);
+            } else {
+                let per_minute = trends.iter().map(|trend| trend.committed_per_min).reduce(|sum, rate| sum + rate);
+                waiting.commits_per_s = per_minute.filter(|_| self.knows_commit_rate()).map(|rate| rate / 60);
+                waiting.behind_ms = trends.iter().filter_map(|trend| trend.behind_ms).max();
+            }
+        }
+        input
     }
 
     /// Its approximate size in memory.
     fn memory_bytes(&self) -> usize {
-        let entries =
-            self.histories.len().next_multiple_of(11) * size_of::<(TopicAndPartition, TimeSeriesRing<(u64, i64)>)>();
+        let entries = self.histories.len().next_multiple_of(MAP_NODE_ENTRIES)
+            * size_of::<(TopicAndPartition, TimeSeriesRing<LagSample>)>();
         let histories = entries + self.histories.values().map(TimeSeriesRing::memory_bytes).sum::<usize>();
         let members = self.snapshot.members.len();
         let offsets = self.snapshot.offsets.values().map(BTreeMap::len).sum::<usize>();
         let rebalances = self.rebalances.capacity() * size_of::<GroupRebalance>();
+
         size_of::<ObservedGroup>()
             + histories
-            + self.commits.len().next_multiple_of(11) * size_of::<(TopicAndPartition, commits::CommitHistory)>()
+            + self.commits.len().next_multiple_of(MAP_NODE_ENTRIES)
+                * size_of::<(TopicAndPartition, commits::CommitHistory)>()
             + self.lag_history.memory_bytes()
             + members * MEMBER_BYTES
             + offsets * 3 * ENTRY_BYTES
@@ -533,6 +558,7 @@ impl ObservedGroup {
             let effect = Some(RebalanceOutcome { took_ms, moved: 0, members: snapshot.members.len() });
             self.record_rebalance(GroupRebalance { at_ms, generation: None, cause, effect });
         }
+
         let state = group_state(snapshot);
         // An attached cluster reports the offsets of a group later than its state.
         if state != self.state || !self.snapshot.offsets.is_empty() && self.snapshot.offsets != snapshot.offsets {
@@ -547,6 +573,7 @@ impl ObservedGroup {
             self.state = state;
             self.since_ms = at_ms;
         }
+
         for rebalance in &snapshot.rebalances {
             let at_ms = rebalance.at.as_millis();
             let generation = Some(rebalance.generation);
@@ -559,6 +586,7 @@ impl ObservedGroup {
         if matches!(state, GroupState::Stable | GroupState::Empty) {
             self.finish_rebalance();
         }
+
         match context.offsets_reported_ms(&snapshot.group) {
             // Against a newer high watermark, an old committed offset would look like a lack of progress.
             Some(reported_ms) if self.measured_ms == Some(reported_ms) && self.lag.is_some() => {
@@ -586,12 +614,14 @@ impl ObservedGroup {
         let members = self.snapshot.members.len();
         let moved = owners.iter().filter(|(name, owner)| self.owners.get(*name) != Some(*owner)).count();
         let left = self.owners.keys().filter(|name| !owners.contains_key(*name)).count();
+
         if self.rebalances.last().is_some_and(|last| last.effect.is_none())
             && let Some(last) = Arc::make_mut(&mut self.rebalances).last_mut()
         {
             let took_ms = Some(since_ms.saturating_sub(last.at_ms));
             last.effect = Some(RebalanceOutcome { took_ms, moved: moved + left, members });
         }
+
         if *self.owners != owners {
             self.commits.values_mut().for_each(commits::CommitHistory::restart_wait);
             self.owners = Arc::new(owners);
@@ -616,7 +646,7 @@ impl ObservedGroup {
     }
 
     fn row(&self, name: &Arc<str>, samples: usize, context: &dyn ObservedGroupLookups) -> GroupRow {
-        let most = |samples: &[u64]| samples.iter().copied().max().unwrap_or(0);
+        let highest = |samples: &[u64]| samples.iter().copied().max().unwrap_or(0);
         let window_ms = SAMPLE_MS * SAMPLES as u64;
         GroupRow {
             name: Arc::clone(name),
@@ -626,16 +656,17 @@ impl ObservedGroup {
             stale_lag: None,
             is_lag_awaited: false,
             is_stuck: self.is_stuck && self.current_state(context) == GroupState::Stable,
-            lag_history: self.lag_history.downsample_latest(window_ms, samples.max(1), most),
+            lag_history: self.lag_history.downsample_latest(window_ms, samples.max(1), highest),
         }
     }
 
     fn detail(&self, samples: usize, context: &dyn ObservedGroupLookups) -> GroupDetail {
         let mut members: Vec<GroupMember> = self.snapshot.members.iter().map(to_group_member).collect();
         members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
-        let committed = self.snapshot.offsets.iter().flat_map(|(topic, partitions)| {
-            partitions.keys().map(|partition| PartitionName { topic: Arc::clone(topic), partition: *partition })
-        });
+
+        // Its partitions are those with a committed offset, and those that a member has or will get.
+        let committed = each_committed_offset(&self.snapshot)
+            .map(|(topic, partition, _)| PartitionName { topic: Arc::clone(topic), partition });
         let read = members.iter().flat_map(|member| member.owns.iter().chain(&member.pending_assignment).cloned());
         let names: BTreeSet<PartitionName> = committed.chain(read).collect();
         let partition = |name: PartitionName| {
@@ -653,6 +684,7 @@ impl ObservedGroup {
                 name,
             }
         };
+
         // Kafka's eager assignors revoke all partitions first (KIP-429).
         let is_eager = self.snapshot.protocol.as_deref().is_none_or(|protocol| !protocol.contains("cooperative"));
         GroupDetail {
@@ -684,6 +716,13 @@ impl ObservedGroup {
     }
 }
 
+/// The topic, the partition and the value of every committed offset.
+fn each_committed_offset(snapshot: &GroupSnapshot) -> impl Iterator<Item = (&Arc<str>, i32, i64)> {
+    snapshot.offsets.iter().flat_map(|(topic, partitions)| {
+        partitions.iter().map(move |(number, committed)| (topic, *number, committed.offset))
+    })
+}
+
 /// The member that reads each partition.
 fn partition_owners(snapshot: &GroupSnapshot) -> BTreeMap<TopicAndPartition, Arc<str>> {
     let owned = snapshot.members.iter().flat_map(|member| member.owns.iter().map(move |name| (name, &member.member)));
@@ -698,6 +737,7 @@ fn to_group_member(snapshot: &GroupMemberSnapshot) -> GroupMember {
     };
     let owns = names(&snapshot.owns);
     let target = snapshot.progress.as_ref().map(|progress| names(&progress.target)).unwrap_or_default();
+
     GroupMember {
         id: Arc::clone(&snapshot.member),
         client: Arc::clone(&snapshot.client_id),

@@ -13,27 +13,29 @@ const IDLE_MS: u64 = 600_000;
 /// The samples in the history of a row.
 const HISTORY_SAMPLES: usize = 12;
 
+/// The position of a group's row. The fields are compared in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SummaryRank {
+    has_ended: bool,
+    trend: GroupLagTrend,
+    /// The order of magnitude of the lag, which changes less often than the lag.
+    lag_digits: Reverse<Option<u32>>,
+    index_by_name: usize,
+}
+
 impl ObservedGroups {
     /// The `count` worst groups.
     pub(crate) fn summaries(&self, count: usize, now_ms: u64, context: &dyn ObservedGroupLookups) -> GroupSummaries {
-        let ranked = self.known.values().enumerate().map(|(position, known)| {
-            let trend = known.trend(now_ms);
-            let digits = known.lag.filter(|_| trend < GroupLagTrend::KeepsUp).and_then(u64::checked_ilog10);
-            // Groups without a problem keep their order, whichever state of a commit they are in.
-            let rank = if (GroupLagTrend::KeepsUp..=GroupLagTrend::Unknown).contains(&trend) {
-                GroupLagTrend::KeepsUp
-            } else {
-                trend
-            };
-            let has_ended = known.state == GroupState::Empty && !known.commits_without_members(now_ms);
-            ((has_ended, rank, Reverse(digits), position), known)
-        });
-        let mut ranked: Vec<_> = ranked.collect();
+        let by_name = self.known.values().enumerate();
+        let mut ranked: Vec<_> = by_name.map(|(index, known)| (known.summary_rank(index, now_ms), known)).collect();
+
+        // Only the rows in view are sorted.
         if count < ranked.len() {
             ranked.select_nth_unstable_by_key(count, |(rank, _)| *rank);
             ranked.truncate(count);
         }
         ranked.sort_by_key(|(rank, _)| *rank);
+
         let rows = ranked.into_iter().map(|(_, known)| GroupSummary {
             row: known.row(&known.snapshot.group, HISTORY_SAMPLES, context),
             topics: known.topics(),
@@ -47,6 +49,19 @@ impl ObservedGroups {
 }
 
 impl ObservedGroup {
+    fn summary_rank(&self, index_by_name: usize, now_ms: u64) -> SummaryRank {
+        let trend = self.trend(now_ms);
+        // Groups without a problem keep their order, whichever state of a commit they are in.
+        let is_without_problem = (GroupLagTrend::KeepsUp..=GroupLagTrend::Unknown).contains(&trend);
+
+        SummaryRank {
+            has_ended: self.state == GroupState::Empty && !self.commits_without_members(now_ms),
+            trend: if is_without_problem { GroupLagTrend::KeepsUp } else { trend },
+            lag_digits: Reverse(self.lag.filter(|_| trend < GroupLagTrend::KeepsUp).and_then(u64::checked_ilog10)),
+            index_by_name,
+        }
+    }
+
     /// Whether no consumer has used the group for long. The age of its lag shows that for the time before it was observed.
     pub(super) fn is_idle(&self, now_ms: u64) -> bool {
         self.state == GroupState::Empty
@@ -61,15 +76,16 @@ impl ObservedGroup {
         self.lag.and(self.lag_history.newest_samples(1).pop())
     }
 
+    /// The first description that applies.
     fn trend(&self, now_ms: u64) -> GroupLagTrend {
-        let commits = self.commits_without_members(now_ms);
+        let has_no_consumer = self.state == GroupState::Empty && !self.commits_without_members(now_ms);
         match self.subscribed_lag() {
             _ if self.is_idle(now_ms) => GroupLagTrend::Idle,
             _ if self.deleted_unread > 0 => GroupLagTrend::RecordsDeleted,
             _ if self.is_lag_growing => GroupLagTrend::Grows,
             _ if self.is_stuck && self.state == GroupState::Stable => GroupLagTrend::Stuck,
-            None | Some(0) if self.state == GroupState::Empty && !commits => GroupLagTrend::Idle,
-            _ if self.state == GroupState::Empty && !commits => GroupLagTrend::NoMember,
+            None | Some(0) if has_no_consumer => GroupLagTrend::Idle,
+            _ if has_no_consumer => GroupLagTrend::NoMember,
             None if !self.commits.is_empty() => GroupLagTrend::NoCommitYet,
             None => GroupLagTrend::Unknown,
             Some(0) => GroupLagTrend::KeepsUp,
