@@ -1,7 +1,7 @@
 //! The ACLs of any cluster: lists, explains, adds and removes them.
 //!
 //! A cluster does not report whether another user may do something. So `explain` decides it here, from the cluster's
-//! ACLs and settings, with the function that the brokers use (`engine::access::acl`).
+//! ACLs and settings, with the function that the brokers use (`base::acl`).
 //!
 //! Invariant: settings that the cluster does not report are named in the answer, and never count as a denial.
 //!

@@ -1,5 +1,5 @@
 //! The typed configuration of a broker, with Kafka's names in the documentation. Values that are set by name go through
-//! the table in `controller/configs.rs`. There are two presets for timeouts (`lab` and `kafka`). All other defaults are
+//! the table in `static_config.rs`. There are two presets for timeouts (`lab` and `kafka`). All other defaults are
 //! Kafka's, except the replication factors and `min.insync.replicas`, which depend on the number of brokers, so that a
 //! new cluster is safe.
 

@@ -4,7 +4,7 @@
 //! configurations, because they could be a plugin's secret.
 //!
 //! Invariant: only the broker that received a secret from a client has it. Brokers do not need these values, so they
-//! forward, store and report only that there is one. Passwords of users are no configurations (`access/scram.rs`).
+//! forward, store and report only that there is one. Passwords of users are no configurations (`engine/access/scram.rs`).
 
 use crate::config_def::{ConfigScope, ConfigType};
 use crate::config_table;

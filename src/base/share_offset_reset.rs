@@ -1,4 +1,4 @@
-//! The values of `share.auto.offset.reset` (`ShareGroupAutoOffsetResetStrategy`).
+//! The values of `share.auto.offset.reset` (KIP-932).
 
 /// The start position in a partition that the group has never read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

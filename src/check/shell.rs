@@ -19,7 +19,7 @@ pub(crate) fn fill_placeholders(line: &str, values: &[(&str, String)]) -> String
             _ => {}
         }
         let (copied, later) = rest.split_at(next.len_utf8() + escaped.map_or(0, char::len_utf8));
-        filled = filled + copied;
+        filled += copied;
         rest = later;
     }
     filled

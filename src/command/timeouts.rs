@@ -1,6 +1,6 @@
 //! Timeouts that are shorter here than in Kafka, shown with Kafka's value, so that readers do not learn the wrong one.
 //!
-//! Not here: the timeouts (`engine::config`).
+//! Not here: the timeouts (`base::config`).
 
 use kafkarium_base::config::{ClusterConfig, Timing};
 

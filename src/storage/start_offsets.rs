@@ -132,7 +132,7 @@ impl JournalBytesByLog {
                 StorageOp::Append { log, batch } => {
                     let (end, bytes) = logs.entry(*log).or_default();
                     *end = batch.header.next_offset().max(*end);
-                    *bytes = *bytes + batch_size(batch);
+                    *bytes += batch_size(batch);
                 }
                 StorageOp::Rewrite { .. } => return JournalBytesByLog::default(),
                 _ => {}

@@ -196,7 +196,7 @@ impl JournalThread {
                     ops.extend(more);
                     seq = later;
                     sync = sync.max(self.fsync_policy(wants_sync));
-                    groups = groups + 1;
+                    groups += 1;
                 }
                 Ok(job) => {
                     other = Some(job);

@@ -44,7 +44,7 @@ impl<R: Read> CsvRowReader<R> {
         let mut skipped = 0;
         while !first.is_empty() && first.trim_ascii().is_empty() {
             first = read_line(&mut input)?;
-            skipped = skipped + 1;
+            skipped += 1;
         }
         let mut separator = separator;
         // A line for Excel, which some programs write.
@@ -53,7 +53,7 @@ impl<R: Read> CsvRowReader<R> {
         {
             separator = separator.or(Some(*hint));
             first = read_line(&mut input)?;
-            skipped = skipped + 1;
+            skipped += 1;
         }
         let separator = match separator {
             Some(separator) => separator,

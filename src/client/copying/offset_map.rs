@@ -105,9 +105,9 @@ impl CopyOffsetMap {
             let mark = pinned.get(pinned.partition_point(|mark| *mark < run.gap_start));
             let is_needed = mark.is_some_and(|mark| *mark < run.source_end());
             let is_dropped = excess > 0 && was_retained && at < half.min(last) && !is_needed;
-            at = at + 1;
+            at += 1;
             was_retained = !is_dropped;
-            excess = excess - usize::from(is_dropped);
+            excess -= usize::from(is_dropped);
             !is_dropped
         });
     }
@@ -210,12 +210,12 @@ mod tests {
             let mut source = 3;
             let mut target = 0;
             for (source_gap, target_gap, length) in steps {
-                source = source + source_gap;
-                target = target + target_gap;
+                source += source_gap;
+                target += target_gap;
                 map.add_range(source, target, length);
                 pairs.extend((0..length).map(|step| (source + step, target + step)));
-                source = source + length;
-                target = target + length;
+                source += length;
+                target += length;
             }
             let pinned: Vec<i64> = pinned.into_iter().collect();
             let exact = |offset: i64| pairs.iter().find(|(source, _)| *source >= offset).map_or(target, |(_, at)| *at);

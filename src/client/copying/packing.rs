@@ -71,8 +71,8 @@ impl<'a> CopyBatchPacker<'a> {
         {
             self.close_batch().map_err(|error| wrong(error.to_string()))?;
             self.packed.push(TopicCopyBatch { batch: read.batch.clone(), sources: vec![(header.base_offset, count)] });
-            self.remaining = self.remaining - count.unsigned_abs();
-            self.record_count = self.record_count + count.unsigned_abs();
+            self.remaining -= count.unsigned_abs();
+            self.record_count += count.unsigned_abs();
             return Ok(header.next_offset());
         }
         let compression = Compression::from_number(header.compression_number()).unwrap_or(Compression::None);
@@ -121,8 +121,8 @@ impl<'a> CopyBatchPacker<'a> {
             Some((first, count)) if *first + *count == record.offset => *count += 1,
             _ => open.sources.push((record.offset, 1)),
         }
-        self.remaining = self.remaining - 1;
-        self.record_count = self.record_count + 1;
+        self.remaining -= 1;
+        self.record_count += 1;
         Ok(())
     }
 

@@ -1,6 +1,6 @@
 //! The commands for ACLs, SCRAM users and quotas.
 //!
-//! Not here: the requests (`admin::acls`, `admin::quotas`, `net::scram_users`), and the rules of access (`engine::access::acl`).
+//! Not here: the requests (`admin::acls`, `admin::quotas`, `net::scram_users`), and the rules of access (`base::acl`).
 
 mod commands;
 mod help;

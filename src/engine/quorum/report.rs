@@ -10,7 +10,6 @@ use crate::observe::{MetadataLogEntry, PendingQuorumRequestKind, QuorumNodeStatu
 use crate::quorum::follower::QuorumFetchState;
 use crate::quorum::{Quorum, QuorumRoleState, SentQuorumRequest};
 use kafkarium_base::time::Wake;
-use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -138,6 +137,7 @@ fn summarize_request(sent: SentQuorumRequest) -> PendingQuorumRequestKind {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kafkarium_protocol::ids::BrokerId;
     use crate::observe::VoteRejection;
     use kafkarium_base::time::Instant;
 

@@ -199,7 +199,7 @@ fn a_topic_is_copied_once_while_the_coordinator_dies_between_records_and_commits
                     let victim = coordinator(&source, TRANSACTIONS_TOPIC, TRANSACTIONAL_ID);
                     server.ctl(&format!("kill {victim}"));
                     dead = Some(victim);
-                    kills = kills + 1;
+                    kills += 1;
                 }
             })
         };

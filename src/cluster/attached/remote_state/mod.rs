@@ -427,8 +427,8 @@ impl PolledClusterState {
             }
             let unsigned = |bytes: i64| u64::try_from(bytes).ok();
             if let (Some(all), Some(free)) = (unsigned(dir.total_bytes), unsigned(dir.usable_bytes)) {
-                total = total + all;
-                used = used + all.saturating_sub(free);
+                total += all;
+                used += all.saturating_sub(free);
             }
             for topic in &dir.topics {
                 for log in topic.partitions.iter().filter(|log| !log.is_future_key) {
