@@ -170,7 +170,8 @@ fn headline_color(level: HeadlineSeverity) -> ColorRole {
         HeadlineSeverity::Good => ColorRole::Sync,
         HeadlineSeverity::Notice => ColorRole::Lag,
         HeadlineSeverity::Bad => ColorRole::Dead,
-        HeadlineSeverity::Election => ColorRole::Lead,
+        HeadlineSeverity::InProgress => ColorRole::Lead,
+        HeadlineSeverity::Unknown => ColorRole::Dim,
     }
 }
 
@@ -184,7 +185,9 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
 
     let chip = format!(" {} ", headline.chip);
     let at = pen.draw_text(x, y, end.saturating_sub(x), &chip, theme.badge_style(headline_color(headline.level))) + 1;
-    let available = end.saturating_sub(at);
+    // The count of further problems is always shown.
+    let more = headline.more_text().map(|more| format!(" {more}")).unwrap_or_default();
+    let available = end.saturating_sub(at).saturating_sub(crate::pen::width(&more));
 
     // On a narrow terminal the sentence comes first and `w why?` only where it leaves room.
     let why_cells = if frame.width == WidthBreakpoint::Narrow { 0 } else { 7 };
@@ -203,6 +206,7 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
         .collect();
 
     let after = pen.draw_styled(at, y, available, &pieces);
+    let after = pen.draw_text(after, y, end.saturating_sub(after), &more, theme.bold(ColorRole::Focus));
     pen.draw_styled_right(after + 1, end, y, &why_hint);
 }
 

@@ -37,7 +37,8 @@ impl ClusterView {
         self.link_faults = None;
         self.brokers.iter_mut().chain(&mut self.controllers).for_each(|card| card.faults.clear());
         self.health.diagnoses = Vec::new();
-        self.health.lagging = None;
+        self.health.lagging = Vec::new();
+        self.health.throttled = None;
         self.health.stale_leader = None;
         for group in self.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows) {
             group.cause = None;

@@ -129,6 +129,12 @@ impl DiagnosisCause {
         )
     }
 
+    /// Whether it is a measured fault of a disk, or of a link between nodes, which holds up replication.
+    pub fn is_of_replication(self) -> bool {
+        use DiagnosisCause as Cause;
+        matches!(self, Cause::LinkDown | Cause::LinkLosesMessages | Cause::SlowDisk | Cause::SlowLink)
+    }
+
     /// Its name for people.
     pub fn label(self) -> &'static str {
         match self {

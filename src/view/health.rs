@@ -3,9 +3,10 @@
 //! Not here: their ranking and their remedies (`assessment`).
 
 use crate::{
-    BrokerId, BrokerState, ClientError, ClusterProblemDiagnosis, GroupLagDiagnosis, PartitionName, PartitionSeverity,
-    QuorumOutage, StuckGroup,
+    BrokerId, BrokerState, ClientError, ClusterProblemDiagnosis, GroupLagDiagnosis, OpenTransaction, PartitionCount,
+    PartitionName, PartitionSeverity, QuorumOutage, StuckGroup,
 };
+use std::sync::Arc;
 
 /// The input of the assessment. Fields without a present problem are empty.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -30,8 +31,19 @@ pub struct HealthSummary {
     pub diagnoses: Vec<ClusterProblemDiagnosis>,
     /// The recent errors of clients, the most severe first.
     pub client_errors: Vec<ClientError>,
-    /// The selected group if it falls behind, else the one that is furthest behind and not idle.
-    pub lagging: Option<GroupLagDiagnosis>,
+    /// The groups that fall behind, the worst first. A view has a few that are not idle, and the selected one.
+    pub lagging: Vec<GroupLagDiagnosis>,
+    /// Groups whose commit interval is not known yet, each with the number of records that wait. Only `status --why` looks for them.
+    pub awaiting_commit: Vec<(Arc<str>, u64)>,
+    pub without_coordinator: Option<GroupsWithoutCoordinator>,
+    /// At most a few groups, each once.
+    pub commits_beyond_log_end: Vec<CommitBeyondLogEnd>,
+    pub long_transaction: Option<LongTransaction>,
+    pub throttled: Option<ThrottledClient>,
+    pub voter_shortage: Option<VoterShortage>,
+    /// The replicas outside the ISR of the partition that the diagnosis [`crate::DiagnosisCause::NotEnoughReplicas`] names.
+    pub missing_for_min_isr: Vec<BrokerId>,
+    pub unreadable: Option<UnreadableRecords>,
     pub unclean_election: Option<UncleanElection>,
     pub stale_leader: Option<StaleLeader>,
     /// The controller has decided on leaders, and the metadata does not have that yet.
@@ -110,6 +122,8 @@ pub struct LostRecords {
     pub last_offset: i64,
     /// The rule that lost them: `acks=1 and the leader died`.
     pub rule: String,
+    /// The count has risen within [`crate::assessment::RECENT_LOSS_MS`].
+    pub is_recent: bool,
 }
 
 /// The replicas that can lead a partition, by the metadata.
@@ -138,4 +152,69 @@ pub struct UncleanElection {
 pub struct StaleLeader {
     pub name: PartitionName,
     pub broker: BrokerId,
+    /// All partitions in which that broker does so.
+    pub count: PartitionCount,
+}
+
+/// The groups whose partition of `__consumer_offsets` has no leader that answers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupsWithoutCoordinator {
+    /// One of them, with members if there is any.
+    pub group: Arc<str>,
+    /// The last coordinator of that group.
+    pub coordinator: BrokerId,
+    pub group_count: usize,
+}
+
+/// A group whose committed offset is greater than the log end offset of the partition's leader.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CommitBeyondLogEnd {
+    pub group: Arc<str>,
+    /// The partition with the largest difference.
+    pub partition: PartitionName,
+    pub committed: i64,
+    pub log_end: i64,
+    /// In how many partitions of the group that is so.
+    pub partition_count: usize,
+}
+
+/// A transaction is reported once it has been open for this long, in milliseconds.
+pub const LONG_TRANSACTION_MS: u64 = 10_000;
+
+/// The oldest transaction that has been open for [`LONG_TRANSACTION_MS`] or longer, and whose result is not decided.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LongTransaction {
+    /// Its transactional id.
+    pub id: Arc<str>,
+    pub open: OpenTransaction,
+    /// The number of all such transactions.
+    pub transaction_count: usize,
+}
+
+/// The client with the longest recent throttle time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ThrottledClient {
+    /// Its client id.
+    pub client: Arc<str>,
+    pub throttle_ms: u64,
+    /// The number of client ids that brokers throttle.
+    pub client_count: usize,
+}
+
+/// A quorum of three or more voters, of which exactly a majority runs and is connected.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VoterShortage {
+    pub voters: usize,
+    /// The other voters, by id.
+    pub missing: Vec<BrokerId>,
+}
+
+/// The partitions below `min.insync.replicas` whose leader has records above the high watermark.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnreadableRecords {
+    /// One of them, of a user's topic if there is any.
+    pub partition: PartitionName,
+    pub count: PartitionCount,
+    /// The offsets between high watermark and log end, over the users' partitions, or else over the internal ones.
+    pub records: u64,
 }

@@ -64,8 +64,9 @@ pub use groups::{
     shorten_member_ids,
 };
 pub use health::{
-    BrokerCatchUpView, DiskRecordLossView, HealthSummary, LeaderCandidates, LostRecords, OutageSummary, StaleLeader,
-    UncleanElection, UnhealthyPartition,
+    BrokerCatchUpView, CommitBeyondLogEnd, DiskRecordLossView, GroupsWithoutCoordinator, HealthSummary,
+    LONG_TRANSACTION_MS, LeaderCandidates, LongTransaction, LostRecords, OutageSummary, StaleLeader, ThrottledClient,
+    UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 pub use kafkarium_client::sasl::NewScramCredential;
 pub use kafkarium_faults::{ActiveFault, FaultGlyphKind, FaultId, FaultKind};

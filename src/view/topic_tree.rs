@@ -77,6 +77,20 @@ impl PartitionCount {
         self == PartitionCount::default()
     }
 
+    /// The number of all partitions.
+    pub fn total(self) -> u32 {
+        self.user + self.internal
+    }
+
+    /// The count without that of some of its partitions.
+    #[must_use]
+    pub fn without(self, part: PartitionCount) -> PartitionCount {
+        PartitionCount {
+            user: self.user.saturating_sub(part.user),
+            internal: self.internal.saturating_sub(part.internal),
+        }
+    }
+
     /// Without the internal partitions, unless there are no others.
     #[must_use]
     pub fn shortened(self) -> PartitionCount {

@@ -8,6 +8,7 @@ use super::handle::AttachedCluster;
 use super::status::ClusterHealth;
 use kafkarium_command::{Command, Reply};
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::assessment::check_readiness;
 use kafkarium_view::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use serde_json::Value;
 use std::sync::Arc;
@@ -81,7 +82,7 @@ impl ClusterApi for AttachedCluster {
     fn check_ready(&self) -> Result<(), String> {
         match self.status() {
             (ClusterHealth::Unreachable, _) => Err(format!("{}: no broker answers", self.inner.options.name)),
-            _ => Ok(()),
+            _ => check_readiness(&self.inner.lock_state().observer.findings()),
         }
     }
 }

@@ -500,8 +500,9 @@ impl AttachedObserverState {
             names.into_iter().collect()
         });
         let groups = groups.or_else(|| request.pipelines.map(|_| self.observer.group_names(GROUPS_MAX)));
-        // An open transaction can be the cause of a lag.
-        let transactions = groups.is_some() || view.health.lagging.is_some();
+        // An open transaction can be the cause of a lag, and its finding has to end when it does.
+        let transactions =
+            groups.is_some() || !view.health.lagging.is_empty() || view.health.long_transaction.is_some();
         let groups = groups.or_else(|| {
             let rows = &view.group_summaries.as_ref()?.rows;
             Some(rows.iter().map(|group| Arc::clone(&group.row.name)).collect::<BTreeSet<_>>().into_iter().collect())

@@ -79,8 +79,17 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         BrokerState::Starting => "no answer yet".to_owned(),
         state => state.description(),
     };
-    let counts =
-        StatusPartitionCounts { all: totals.partitions.into(), leaderless: totals.no_leader.into(), under_replicated };
+    let counts = StatusPartitionCounts {
+        all: totals.partitions.into(),
+        leaderless: totals.no_leader.into(),
+        under_replicated,
+        under_replicated_in_metadata: None,
+    };
+    // A controller would fence a broker that is down. If it does not, only this client may be cut off from it.
+    let silent = view.brokers.iter().filter(|card| card.state.is_dead() && controller.is_none());
+    let down: Vec<_> = silent.map(|card| card.id).collect();
+    let counts = counts.with_brokers_down(cluster.inner.lock_state().observer.metadata_image(), &down);
+
     let status = ClusterStatus {
         brokers: view.brokers.iter().map(|card| (card.id, &card.state, card.rack.as_deref())).collect(),
         dedicated_controllers: view.controllers.iter().map(|card| (card.id, &card.state)).collect(),

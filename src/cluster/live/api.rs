@@ -11,6 +11,7 @@ use crate::events::JsonEventEncoder;
 use crate::handle::LiveCluster;
 use kafkarium_command::{Command, DisplayRecord, Reply};
 use kafkarium_net::address::format_host_port;
+use kafkarium_view::assessment::check_readiness;
 use kafkarium_view::cluster_api::{
     ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage, ReportItemSelection, TopicLedger,
 };
@@ -166,13 +167,14 @@ impl ClusterApi for LiveClusterApi {
     }
 
     fn check_ready(&self) -> Result<(), String> {
-        match self.cluster.wait_ready(Duration::ZERO) {
-            Err(error) if !error.has_serving_brokers() => Err(error.to_string()),
-            _ if self.cluster.is_initializing() => {
-                Err("the users and the commands of --init are not complete".to_owned())
-            }
-            _ => Ok(()),
+        let supervisor = &self.cluster.inner;
+        supervisor.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
+        check_readiness(&supervisor.host.lock_observer().observer.findings())?;
+
+        if self.cluster.is_initializing() {
+            return Err("the users and the commands of --init are not complete".to_owned());
         }
+        Ok(())
     }
 
     fn set_http_url(&self, url: &str) {

@@ -139,7 +139,7 @@ impl ClusterApi for SimClusterApi {
     }
 
     fn check_ready(&self) -> Result<(), String> {
-        if self.0.has_panicked() { Err(PANICKED_ERROR.to_owned()) } else { Ok(()) }
+        self.0.try_with_sim(|sim| sim.check_ready()).unwrap_or_else(|| Err(PANICKED_ERROR.to_owned()))
     }
 }
 

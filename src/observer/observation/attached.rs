@@ -90,9 +90,9 @@ impl Observer {
         self.coordinators.groups().names(limit)
     }
 
-    /// Whether any group has a lag.
+    /// Whether a group has to be observed for longer: it has a lag, or a commit that may be beyond the end of a log.
     pub fn any_group_has_lag(&self) -> bool {
-        self.coordinators.groups().has_lag()
+        self.coordinators.groups().has_lag() || ClientReader::new(self).has_unconfirmed_commit_ahead()
     }
 
     /// Every partition, in order.

@@ -3,6 +3,9 @@
 //! Not here: the assessment (`view/assessment`), and the history of a finding (`explain`).
 
 use super::Observer;
+use super::diagnosis::ClusterDiagnosisReport;
+use super::event_ring::EventRing;
+use super::partition::ObservedPartition;
 use crate::observation::ObservedClusterInfo;
 use crate::observation::broker::ObservedBroker;
 use crate::observation::brokers::controller::ObservedController;
@@ -19,16 +22,19 @@ use crate::observation::rule_checks::RuleChecks;
 use kafkarium_command::Acks;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{PartitionElectionReason, ReplicaRole};
-use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::assessment::{Finding, assess};
+use kafkarium_view::assessment::{Finding, RECENT_LOSS_MS, assess};
 use kafkarium_view::ledger::AckedRecordLoss;
 use kafkarium_view::{
-    BrokerCatchUpView, BrokerState, ClusterTime, ClusterView, HealthSummary, LostRecords, OutageSummary, PartitionName,
-    StaleLeader,
+    BrokerCatchUpView, BrokerState, ClusterTime, ClusterView, GroupLagDiagnosis, HealthSummary, LostRecords,
+    OutageSummary, PartitionCount, PartitionName, StaleLeader, TimelineEventKind,
 };
+use std::sync::Arc;
 
 /// How long a loss that is over still counts as recent, in milliseconds.
 const RECENT_MS: u64 = 30_000;
+
+/// The most groups in a [`ClusterDiagnosisReport`].
+const REPORTED_GROUPS_MAX: usize = 20;
 
 /// A leader has learned that it is replaced within this time, unless it is cut off, in milliseconds.
 const METADATA_DELAY_MS: u64 = 1_000;
@@ -39,6 +45,7 @@ pub(crate) struct HealthReader<'a> {
     setup: &'a ObservedClusterInfo,
     is_attached: bool,
     time: ClusterTime,
+    events: &'a EventRing,
     brokers: &'a ObservedBrokers,
     liveness: &'a LivenessByBroker,
     io: &'a BrokerIoAnomalyDetector,
@@ -62,6 +69,7 @@ impl<'a> HealthReader<'a> {
             setup: observer.host.setup(),
             is_attached: observer.host.is_attached(),
             time: observer.timeline.time(),
+            events: observer.timeline.events(),
             brokers: &observer.brokers,
             liveness: observer.brokers.liveness(),
             io: observer.brokers.io(),
@@ -81,6 +89,29 @@ impl<'a> HealthReader<'a> {
 
     /// The present findings. They need no partition rows and no timeline.
     pub(super) fn findings(&self) -> Vec<Finding> {
+        self.assess(self.health_summary(self.diagnoser.lagging_groups(None)))
+    }
+
+    /// The findings and diagnoses for `status --why`, which examines more groups than a view does.
+    pub(super) fn diagnosis_report(&self) -> ClusterDiagnosisReport {
+        let awaiting_commit = self.groups.without_commit_interval(self.time.at_ms).take(REPORTED_GROUPS_MAX).collect();
+        let lagging = self.diagnoser.all_lagging_groups(REPORTED_GROUPS_MAX);
+        let health = HealthSummary { awaiting_commit, ..self.health_summary(lagging) };
+
+        let findings = self.assess(health.clone());
+        self.diagnoser.report(health, findings)
+    }
+
+    fn assess(&self, health: HealthSummary) -> Vec<Finding> {
+        // Building the graph takes time, and only the trend of a lag confirms a bottleneck in it.
+        let is_lagging = |group: &Arc<str>| health.lagging.iter().any(|lagging| lagging.group == *group);
+        let pipelines =
+            (!health.lagging.is_empty()).then(|| Box::new(self.clients.pipeline_graph(0))).filter(|graph| {
+                let slowest =
+                    graph.bottleneck.as_ref().and_then(|bottleneck| graph.application(&bottleneck.application));
+                slowest.is_some_and(|application| application.groups.iter().any(is_lagging))
+            });
+
         assess(&ClusterView {
             at_ms: self.time.at_ms,
             host: self.host.view(),
@@ -88,35 +119,33 @@ impl<'a> HealthReader<'a> {
             internal: self.partitions.internal_counts(),
             brokers: self.cards.broker_cards(0),
             controllers: self.cards.controller_cards(),
-            health: HealthSummary { lagging: self.diagnoser.lagging_group_for(None), ..self.health_summary() },
+            health,
             verdict: self.rules.verdict(),
+            pipelines,
             ..ClusterView::default()
         })
     }
 
-    /// A fenced broker that still acts as the leader of a partition that has another one.
+    /// A fenced broker that acts as the leader of partitions that have another one.
     fn stale_leader(&self) -> Option<StaleLeader> {
-        let is_fenced = |id: BrokerId| self.brokers.get(id).is_some_and(|broker| broker.state == BrokerState::Fenced);
         // The brokers of an attached cluster do not report their roles.
-        if self.is_attached || !self.brokers.ids().any(is_fenced) {
-            return None;
-        }
+        let mut fenced = self.brokers.iter().filter(|broker| !self.is_attached && broker.state == BrokerState::Fenced);
 
-        for partition in self.partitions.worst_first() {
-            if partition.counted.leader.is_none() || self.time.at_ms < partition.leader_since_ms + METADATA_DELAY_MS {
-                continue;
-            }
-            let stale = partition.replica_reports.iter().find(|report| {
-                report.role == ReplicaRole::Leader
-                    && is_fenced(report.broker)
-                    && partition.state.replicas.contains(&report.broker)
-                    && partition.state.leader != Some(report.broker)
-            });
-            if let Some(stale) = stale {
-                return Some(StaleLeader { name: partition.name.clone(), broker: stale.broker });
-            }
-        }
-        None
+        fenced.find_map(|broker| {
+            let is_stale = |partition: &&ObservedPartition| {
+                partition.counted.leader.is_some_and(|leader| leader != broker.id)
+                    && self.time.at_ms >= partition.leader_since_ms + METADATA_DELAY_MS
+                    && partition.state.replicas.contains(&broker.id)
+                    && partition.replica_report(broker.id).is_some_and(|report| report.role == ReplicaRole::Leader)
+            };
+            let unhealthy = self.partitions.unhealthy().filter_map(|id| self.partitions.get(id));
+            let names: Vec<&PartitionName> = unhealthy.filter(is_stale).map(|partition| &partition.name).collect();
+
+            let name = (*names.iter().min_by_key(|name| name.is_internal())?).clone();
+            let internal = names.iter().filter(|name| name.is_internal()).count() as u32;
+            let count = PartitionCount { user: names.len() as u32 - internal, internal };
+            Some(StaleLeader { name, broker: broker.id, count })
+        })
     }
 
     /// The recent outage that matters most: one that still lasts first, then that of a broker before a controller's, then the newest.
@@ -151,8 +180,8 @@ impl<'a> HealthReader<'a> {
         })
     }
 
-    /// Everything but the lagging group, which depends on the groups in view.
-    pub(super) fn health_summary(&self) -> HealthSummary {
+    /// The observations of the present, with the `lagging` groups that the caller has diagnosed.
+    pub(super) fn health_summary(&self, lagging: Vec<GroupLagDiagnosis>) -> HealthSummary {
         HealthSummary {
             last_outage: self.last_outage(),
             catching_up: self.brokers.iter().filter_map(|broker| self.catch_up_progress(broker)).collect(),
@@ -164,7 +193,19 @@ impl<'a> HealthReader<'a> {
             disk: self.brokers.disk_losses().view(self.partitions, self.time.at_ms),
             diagnoses: self.diagnoser.all_diagnoses(),
             client_errors: self.diagnoser.recent_client_errors(),
-            lagging: None,
+            lagging,
+            awaiting_commit: Vec::new(),
+            without_coordinator: self.clients.groups_without_coordinator(),
+            commits_beyond_log_end: self.clients.commits_beyond_log_end(),
+            long_transaction: self.clients.long_transaction(),
+            throttled: self.clients.throttled_client(),
+            voter_shortage: self.quorum.voter_shortage(),
+            missing_for_min_isr: self
+                .partitions
+                .find_below_min_isr()
+                .map(ObservedPartition::out_of_sync)
+                .unwrap_or_default(),
+            unreadable: self.partitions.unreadable_records(),
             unclean_election: self.elections.worst_unclean(self.partitions, self.time.at_ms),
             stale_leader: self.stale_leader(),
             has_uncommitted_elections: !self.elections.uncommitted().is_empty(),
@@ -175,12 +216,14 @@ impl<'a> HealthReader<'a> {
     fn lost_records(&self) -> Option<LostRecords> {
         let report = self.ledger.loss_report().filter(|report| report.counts.lost > 0)?;
         let loss = report.lost.as_ref()?;
+        let recent_from_ms = self.time.at_ms.saturating_sub(RECENT_LOSS_MS);
         Some(LostRecords {
             count: loss.count,
             name: PartitionName::new(&loss.partition.topic, loss.partition.partition),
             first_offset: loss.first_offset,
             last_offset: loss.last_offset,
             rule: self.describe_loss_cause(loss),
+            is_recent: self.events.of_kind_since(TimelineEventKind::RecordsLost, recent_from_ms).next().is_some(),
         })
     }
 

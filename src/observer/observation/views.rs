@@ -13,8 +13,8 @@ use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_view::assessment::Finding;
 use kafkarium_view::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_view::{
-    BrokerCard, ClusterHostView, ClusterView, HealthSummary, PartitionDetailRequest, PartitionDetailView,
-    PartitionHealthCounts, PipelineGraph, ViewChangeLevel, ViewRequest,
+    BrokerCard, ClusterHostView, ClusterView, PartitionDetailRequest, PartitionDetailView, PartitionHealthCounts,
+    PipelineGraph, ViewChangeLevel, ViewRequest,
 };
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ impl Observer {
         let time = self.timeline.time();
         let brokers = self.broker_cards(request.spark_samples);
         let groups = request.groups.as_ref().map(|request| clients.groups_view(request));
-        let lagging = diagnoser.lagging_group_for(groups.as_ref());
+        let lagging = diagnoser.lagging_groups(groups.as_ref());
 
         let knows_bytes = !self.host.is_attached();
         let totals = PartitionHealthCounts {
@@ -59,10 +59,10 @@ impl Observer {
             host: self.host.view(),
             totals,
             internal: self.partitions.internal_counts(),
-            group_summaries: request.group_summaries.map(|count| diagnoser.group_summaries(count, lagging.as_ref())),
+            group_summaries: request.group_summaries.map(|count| diagnoser.group_summaries(count, &lagging)),
             rows,
             timeline: self.timeline.view(request.end_ms.unwrap_or(time.at_ms), request),
-            health: HealthSummary { lagging, ..HealthReader::new(self).health_summary() },
+            health: HealthReader::new(self).health_summary(lagging),
             explanation: request.explain.as_ref().and_then(|about| Explainer::new(self).explain(about)),
             verdict: self.rules.verdict(),
             ledger: self.ledger.view(self.rules.unknown_since_ms()),
@@ -119,7 +119,7 @@ impl Observer {
 
     /// The causes of all present problems.
     pub fn diagnosis_report(&self) -> ClusterDiagnosisReport {
-        Diagnoser::new(self).report(self.findings())
+        HealthReader::new(self).diagnosis_report()
     }
 
     /// The present state. For all partitions or groups it needs a pass over them: with a copy ([`Observer::clone_for_recording`]) no other reader waits.

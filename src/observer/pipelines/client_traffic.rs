@@ -157,6 +157,12 @@ impl ObservedClient {
         self.throttle.map_or(0, |(_, throttle_ms)| throttle_ms)
     }
 
+    /// The same, unless it has not been throttled lately. A client that has ended sends no report that would replace the time.
+    pub(crate) fn recent_throttle_ms(&self, now_ms: u64) -> Option<u64> {
+        let (at_ms, throttle_ms) = self.throttle?;
+        (throttle_ms > 0 && now_ms <= at_ms + PAUSE_RETENTION_MS).then_some(throttle_ms)
+    }
+
     /// The follower that it reads a partition from; `None`: the leader, as far as its present epoch has reported.
     pub(crate) fn follower_for(&self, partition: PartitionId, leader_epoch: i32) -> Option<BrokerId> {
         self.followers.get(&partition).filter(|(epoch, _)| *epoch == leader_epoch).map(|(_, broker)| *broker)

@@ -1,10 +1,13 @@
 //! Tests every headline in its three lengths, and what `w` explains of it.
 
 use super::*;
+use kafkarium_view::assessment::check_readiness;
 use kafkarium_view::{
-    AttachedClusterStatus, BrokerCard, BrokerId, DiskRecordLossView, GroupsScreenData, HealthSummary, LostRecords,
-    OpenTransaction, PartitionHealthCounts, PartitionName, QuorumLeaderTerm, QuorumMemberView, QuorumOutage,
-    QuorumReachability, QuorumRoleView, QuorumView, StuckGroup, TransactionRow,
+    AttachedClusterStatus, BrokerCard, BrokerCatchUpView, BrokerId, BrokerState, ClusterProblemDiagnosis,
+    CommitBeyondLogEnd, DiskRecordLossView, FaultSuspect, GroupsWithoutCoordinator, HealthSummary, LongTransaction,
+    LostRecords, OpenTransaction, OutageSummary, PartitionCount, PartitionHealthCounts, PartitionName,
+    PartitionSeverity, QuorumLeaderTerm, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumRoleView,
+    QuorumView, StaleLeader, StuckGroup, ThrottledClient, UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 
 fn card(id: i32, state: BrokerState) -> BrokerCard {
@@ -77,17 +80,141 @@ fn quorum(reach: QuorumReachability, from_ms: u64) -> ClusterView {
     let before = QuorumLeaderTerm { epoch: 1_010, leader: BrokerId(3), from_ms: 3_000, until_ms: Some(from_ms - 412) };
     let terms = vec![before, QuorumLeaderTerm { epoch: 1_011, leader: BrokerId(1), from_ms, until_ms: None }];
     let quorum = QuorumView { epoch: 1_011, needed: 2, replicas, terms, ..QuorumView::default() };
-    ClusterView { quorum: Some(Box::new(quorum)), ..healthy_view() }
+    let voter_shortage =
+        (reach != QuorumReachability::Majority).then(|| VoterShortage { voters: 3, missing: vec![BrokerId(3)] });
+    let health = HealthSummary { voter_shortage, ..HealthSummary::default() };
+    ClusterView { quorum: Some(Box::new(quorum)), health, ..healthy_view() }
 }
 
-/// The view of the Groups screen with a transaction that stays open.
-fn open_transaction_view() -> ClusterView {
-    let open = OpenTransaction { for_ms: 41_200, timeout_ms: 60_000, partitions: 3, is_ending: false };
-    let row = TransactionRow { id: "payments-1".into(), coordinator: BrokerId(3), open: Some(open) };
-    ClusterView {
-        groups: Some(GroupsScreenData { transactions: vec![row], ..GroupsScreenData::default() }),
-        ..healthy_view()
+fn with_health(health: HealthSummary) -> ClusterView {
+    ClusterView { health, ..healthy_view() }
+}
+
+fn records_lost(is_recent: bool) -> Option<LostRecords> {
+    let name = PartitionName::new("orders", 0);
+    let rule = "acks=1 and the leader died".into();
+    Some(LostRecords { count: 14, name, first_offset: 12_840, last_offset: 12_853, rule, is_recent })
+}
+
+fn diagnosis(cause: DiagnosisCause, suspect: FaultSuspect, symptom: &str, summary: &str) -> ClusterProblemDiagnosis {
+    ClusterProblemDiagnosis {
+        cause,
+        is_certain: true,
+        suspects: vec![suspect],
+        symptom: symptom.into(),
+        summary: summary.into(),
+        details: Vec::new(),
+        since_ms: 0,
     }
+}
+
+/// The same for problems of clients.
+fn client_cases() -> Vec<(&'static str, ClusterView)> {
+    let partition = || PartitionName::new("payments", 2);
+    let count = PartitionCount { user: 12, internal: 17 };
+    let open = OpenTransaction { for_ms: 41_200, timeout_ms: 60_000, partitions: 3, is_ending: false };
+    let long_transaction = Some(LongTransaction { id: "payments-1".into(), open, transaction_count: 1 });
+    let throttled = Some(ThrottledClient { client: "orders-app".into(), throttle_ms: 1_200, client_count: 3 });
+    let groups = GroupsWithoutCoordinator { group: "orders-app".into(), coordinator: BrokerId(2), group_count: 4 };
+    let ahead = CommitBeyondLogEnd {
+        group: "orders-app".into(),
+        partition: partition(),
+        committed: 30,
+        log_end: 25,
+        partition_count: 1,
+    };
+    let unreadable =
+        Some(UnreadableRecords { partition: partition(), count: PartitionCount { user: 1, internal: 0 }, records: 20 });
+    let stale_leader = Some(StaleLeader { name: partition(), broker: BrokerId(2), count });
+
+    let none = HealthSummary::default;
+    vec![
+        ("OPEN TRANSACTION", with_health(HealthSummary { long_transaction, ..none() })),
+        ("QUOTA", with_health(HealthSummary { throttled, ..none() })),
+        ("NO COORDINATOR", with_health(HealthSummary { without_coordinator: Some(groups), ..none() })),
+        ("OFFSET AHEAD", with_health(HealthSummary { commits_beyond_log_end: vec![ahead], ..none() })),
+        ("NOT READABLE", with_health(HealthSummary { unreadable, ..none() })),
+        ("ZOMBIE LEADER", with_health(HealthSummary { stale_leader, ..none() })),
+    ]
+}
+
+fn all_cases() -> impl Iterator<Item = (&'static str, ClusterView)> {
+    headline_cases().into_iter().chain(quorum_cases()).chain(client_cases())
+}
+
+/// Broker 2 has been down for long, and its partitions have other leaders.
+fn one_broker_down() -> ClusterView {
+    let mut view = view([BrokerState::Running, BrokerState::Killed, BrokerState::Running]);
+    view.totals.missing_copy = 15;
+    view.health.last_outage = outage(BrokerState::Killed, 134_000, 3);
+    view.health.voter_shortage = Some(VoterShortage { voters: 3, missing: vec![BrokerId(2)] });
+    view
+}
+
+#[test]
+fn the_effects_of_one_fault_are_one_problem() {
+    let view = one_broker_down();
+    let headline = cluster_headline(&view);
+    assert_eq!(assess(&view).len(), 3);
+    assert_eq!((&*headline.chip, headline.level, headline.more_count), ("BROKER 2 DOWN", HeadlineSeverity::Notice, 0));
+    assert_eq!(check_readiness(&assess(&view)), Ok(()));
+}
+
+#[test]
+fn a_broker_that_is_down_hides_no_worse_problem() {
+    let mut view = one_broker_down();
+    let slow_disk = FaultSuspect::Disk { broker: BrokerId(3) };
+    let client_link = FaultSuspect::ClientLink { broker: BrokerId(1) };
+    view.health.diagnoses = vec![
+        diagnosis(DiagnosisCause::SlowDisk, slow_disk, "Writes wait.", "Broker 3's disk is slow."),
+        diagnosis(DiagnosisCause::ClientLinkDown, client_link, "Clients fail.", "Clients do not reach broker 1."),
+    ];
+
+    let headline = cluster_headline(&view);
+    assert_eq!((&*headline.chip, headline.level, headline.more_count), ("LINK DOWN", HeadlineSeverity::Bad, 2));
+    let listed: Vec<String> = list_problems(&view).into_iter().map(|(_, summary)| summary).collect();
+    assert_eq!(
+        listed,
+        [
+            "Clients fail. Clients do not reach broker 1.",
+            "Broker 3's disk is slow. Writes wait.",
+            "Broker 2 is down: killed. 15 partitions are under-replicated. Only 2 of 3 voters are up and connected. Bring broker 2 back.",
+        ]
+    );
+    assert_eq!(check_readiness(&assess(&view)), Err("Clients fail.".to_owned()));
+}
+
+#[test]
+fn a_loss_gives_way_to_an_outage_at_once_and_later_to_every_problem() {
+    let chip = |mut view: ClusterView, is_recent| {
+        view.health.lost = records_lost(is_recent);
+        let headline = cluster_headline(&view);
+        (headline.chip, headline.more_count)
+    };
+    let mut leaderless =
+        with_health(HealthSummary { worst: vec![worst(PartitionSeverity::NoLeader, 2)], ..HealthSummary::default() });
+    leaderless.totals.no_leader = 1;
+
+    assert_eq!(chip(leaderless, true), ("NO LEADER".to_owned(), 1));
+    assert_eq!(chip(one_broker_down(), true), ("RECORDS LOST".to_owned(), 1));
+    assert_eq!(chip(one_broker_down(), false), ("BROKER 2 DOWN".to_owned(), 1));
+    assert_eq!(chip(healthy_view(), false), ("RECORDS LOST".to_owned(), 0));
+}
+
+#[test]
+fn several_brokers_that_are_down_are_all_named() {
+    let view = view([BrokerState::Running, BrokerState::Killed, BrokerState::Stopped]);
+    let headline = cluster_headline(&view);
+    assert_eq!((&*headline.chip, &*headline.to_text()), ("2 BROKERS DOWN", "Brokers 2 and 3 are down."));
+}
+
+#[test]
+fn leaders_are_ready_without_a_controller_until_a_follower_fails() {
+    let health = || HealthSummary { no_controller_since_ms: Some(0), ..HealthSummary::default() };
+    assert_eq!(check_readiness(&assess(&with_health(health()))), Ok(()));
+
+    let view = ClusterView { health: health(), ..one_broker_down() };
+    assert_eq!(check_readiness(&assess(&view)), Err("There is no controller.".to_owned()));
 }
 
 /// The same for headlines about the quorum.
@@ -141,22 +268,22 @@ fn disk_loss(is_permanent: bool) -> DiskRecordLossView {
 }
 
 #[test]
-fn before_any_election_the_headline_counts_leaderless_partitions() {
+fn only_an_election_is_a_failover() {
     let of = |no_leader, elected| {
-        let worst = vec![worst(PartitionSeverity::NoLeader, 2)];
-        let health = HealthSummary {
-            last_outage: outage(BrokerState::Killed, 4_700, elected),
-            worst,
-            ..HealthSummary::default()
-        };
-        let totals = PartitionHealthCounts { partitions: 28, no_leader, ..PartitionHealthCounts::default() };
-        let view = ClusterView { health, totals, ..healthy_view() };
-        let [_, _, long] = failover_headline(&view, view.health.last_outage.as_ref().expect("a loss")).variants;
-        long.iter().map(|(_, text)| &**text).collect::<String>().trim_end().to_owned()
+        let mut view = view([BrokerState::Running, BrokerState::Killed, BrokerState::Running]);
+        view.health.last_outage = outage(BrokerState::Killed, 4_700, elected);
+        view.health.worst = vec![worst(PartitionSeverity::NoLeader, 2)];
+        view.totals.no_leader = no_leader;
+        let headline = cluster_headline(&view);
+        format!("{}: {}", headline.chip, headline.to_text())
     };
-    assert_eq!(of(5, 0), "Broker 2 died 4.7 s ago. 5 partitions have no leader.");
-    assert_eq!(of(1, 0), "Broker 2 died 4.7 s ago. payments-2 has no leader: only 2 had every record.");
-    assert!(of(1, 3).ends_with("payments-2 has none: only 2 had every record."));
+    assert!(
+        of(5, 0).starts_with("NO LEADER: 5 partitions have no leader. Broker 2 is down: killed. Bring broker 2 back.")
+    );
+    assert_eq!(
+        of(5, 3),
+        "FAILOVER: Broker 2 died 4.7 s ago. 5 partitions have no leader. 3 partitions got new leaders in 310 ms. Bring broker 2 back."
+    );
 }
 
 /// A view for every headline, with its chip.
@@ -173,27 +300,18 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
     let none = HealthSummary::default;
     let offline = || vec![worst(PartitionSeverity::NoLeader, 2), worst(PartitionSeverity::Stalled, 5)];
     let stalled = || vec![worst(PartitionSeverity::Stalled, 5)];
-    let lost = LostRecords {
-        count: 14,
-        name: PartitionName::new("orders", 0),
-        first_offset: 12_840,
-        last_offset: 12_853,
-        rule: "acks=1 and the leader died".into(),
-    };
     let back = |truncated| vec![BrokerCatchUpView { broker: BrokerId(2), replicas: 12, records: 1_022, truncated }];
     let dead =
         |state, ago, elected| HealthSummary { last_outage: outage(state, ago, elected), worst: offline(), ..none() };
     vec![
         ("NO BROKER", view([BrokerState::Killed, BrokerState::Suspended, BrokerState::Stopped])),
         ("STARTING", view([BrokerState::Starting, BrokerState::Starting, BrokerState::Stopped])),
-        ("RECORDS LOST", with(HealthSummary { lost: Some(lost), ..none() }, totals(0, 0, 0))),
+        ("RECORDS LOST", with(HealthSummary { lost: records_lost(true), ..none() }, totals(0, 0, 0))),
         ("RECORDS LOST", with(HealthSummary { disk: Some(disk_loss(true)), ..none() }, totals(0, 0, 0))),
         ("DISK DAMAGED", with(HealthSummary { disk: Some(disk_loss(false)), ..none() }, totals(0, 0, 0))),
         ("ELECTION", with(HealthSummary { no_controller_since_ms: Some(3_599_800), ..none() }, totals(0, 0, 0))),
         ("BROKER 2 DOWN", with(dead(BrokerState::Killed, 1_200, 0), totals(14, 3, 0))),
         ("FAILOVER", with(dead(BrokerState::PowerLost, 2_400, 3), totals(1, 1, 5))),
-        ("FAILOVER", with(dead(BrokerState::Suspended, 2_400, 0), totals(1, 1, 5))),
-        ("BROKER 2 DOWN", with(dead(BrokerState::Suspended, 134_000, 3), totals(1, 1, 15))),
         (
             "BROKER 2 DOWN",
             with(HealthSummary { last_outage: outage(BrokerState::Stopped, 134_000, 3), ..none() }, totals(0, 0, 15)),
@@ -218,7 +336,6 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
         ),
         ("UNDER-REPLICATED", with(none(), totals(0, 0, 28))),
         ("READY", with(HealthSummary { no_topics: true, ..none() }, totals(0, 0, 0))),
-        ("OPEN TRANSACTION", open_transaction_view()),
         ("HEALTHY", healthy_view()),
     ]
 }
@@ -226,7 +343,7 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
 /// Every headline has the three lengths that the layout expects, and the most severe one wins.
 #[test]
 fn every_headline_has_three_lengths() {
-    for (chip, view) in headline_cases().into_iter().chain(quorum_cases()) {
+    for (chip, view) in all_cases() {
         let headline = cluster_headline(&view);
         assert_eq!(headline.chip, chip);
         for (sentence, most) in headline.variants.iter().zip([55, 95, 135]) {
@@ -253,11 +370,7 @@ fn a_broker_that_was_down_at_attach_has_no_failure_time() {
         (headline.chip.as_str(), headline.subject.clone()),
         ("BROKER 2 DOWN", ExplanationSubject::Broker(BrokerId(2)))
     );
-    assert!(
-        headline.to_text().starts_with("Broker 2 does not answer. No response since this console connected"),
-        "{}",
-        headline.to_text()
-    );
+    assert!(headline.to_text().ends_with("It has been silent since this console connected."), "{}", headline.to_text());
     assert!(!headline.to_text().contains("1.2 s"));
 }
 
@@ -273,8 +386,8 @@ fn partitions_with_consumer_lag_are_not_called_readable() {
         let ledger = Some(kafkarium_view::LedgerView { acked: 9_000, readable, ..Default::default() });
         cluster_headline(&ClusterView { totals, ledger, ..healthy_view() }).to_text()
     };
-    assert!(text(8_900).contains("written and read"), "{}", text(8_900));
-    assert!(text(4_000).ends_with("consumers have a lag of 5,000 records."), "{}", text(4_000));
+    assert!(text(8_900).contains("write and read"), "{}", text(8_900));
+    assert!(text(4_000).ends_with("Consumers have a lag of 5,000 records."), "{}", text(4_000));
 }
 
 #[test]
@@ -290,13 +403,13 @@ fn w_explains_the_subject_of_the_headline() {
     let quorum = ExplanationSubject::Quorum;
     let broker = |id| ExplanationSubject::Broker(BrokerId(id));
     let partition = || ExplanationSubject::Partition(PartitionName::new("payments", 2));
-    for (chip, view) in headline_cases().into_iter().chain(quorum_cases()) {
+    for (chip, view) in all_cases() {
         let about = cluster_headline(&view).subject;
         let expected = match chip {
             "NO BROKER" | "STARTING" => broker(broker_id_of(&about)),
             "BROKER 2 DOWN" | "FAILOVER" => broker(2),
-            "NO LEADER" | "STALLED" => partition(),
-            "COMMITS NOTHING" => ExplanationSubject::Group("orders-app".into()),
+            "NO LEADER" | "STALLED" | "NOT READABLE" | "ZOMBIE LEADER" => partition(),
+            "COMMITS NOTHING" | "NO COORDINATOR" | "OFFSET AHEAD" => ExplanationSubject::Group("orders-app".into()),
             "OPEN TRANSACTION" => ExplanationSubject::Transaction("payments-1".into()),
             "NO SPARE VOTER" => broker(3),
             "ELECTION" | "SPLIT VOTE" | "NO CONTROLLER" | "CUT OFF" | "ELECTED" | "QUORUM" => quorum.clone(),

@@ -84,7 +84,9 @@ fn has_key_hints(toast: &Toast) -> bool {
 fn level_color_and_glyph(level: HeadlineSeverity) -> (ColorRole, &'static str) {
     match level {
         HeadlineSeverity::Good => (ColorRole::Sync, glyphs::DONE),
-        HeadlineSeverity::Notice | HeadlineSeverity::Election => (ColorRole::Lag, glyphs::ATTENTION),
+        HeadlineSeverity::Notice | HeadlineSeverity::InProgress | HeadlineSeverity::Unknown => {
+            (ColorRole::Lag, glyphs::ATTENTION)
+        }
         HeadlineSeverity::Bad => (ColorRole::Dead, glyphs::DEAD),
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the sentence uses only words that the picture shows, and fits into 78 columns with short names.
 //!
-//! Not here: any judgement. It words the findings (`view/assessment`) and the state of writes, and describes the picture.
+//! Not here: any judgement. The order and the colours are those of the findings (`view/assessment`).
 
 use super::links::{is_cut, route};
 use super::{Scene, SceneInput, SceneShape, skip_columns};
@@ -10,9 +10,10 @@ use crate::numbers::{format_count, pluralize};
 use crate::pen::wrap;
 use crate::theme::ColorRole;
 use kafkarium_faults::CLIENTS;
-use kafkarium_view::assessment::Problem;
+use kafkarium_view::assessment::{Finding, FindingLevel, Problem};
 use kafkarium_view::{
-    BrokerId, BrokerState, PartitionDetailView, PartitionWriteState, RecordTrafficKind, TruncationStage, ViewTimeMode,
+    BrokerId, BrokerState, DiagnosisCause, PartitionDetailView, PartitionWriteState, RecordTrafficKind,
+    TruncationStage, ViewTimeMode,
 };
 use ratatui::layout::Rect;
 
@@ -24,37 +25,78 @@ const SLOW_MOTION_PERMILLE: u32 = 10;
 /// Describes one kind of state, if a partition is in it.
 type SceneDescriber = fn(&SceneInput<'_>, &PartitionDetailView) -> Option<String>;
 
-/// The most important first.
-const DESCRIBERS: [(SceneDescriber, ColorRole); 9] = [
-    (describe_lost_leader, ColorRole::Dead),
-    (describe_stale_leader, ColorRole::Dead),
-    (describe_truncation, ColorRole::Dead),
-    (describe_slow_motion, ColorRole::Text),
-    (describe_new_leader, ColorRole::Lead),
-    (describe_cut_link, ColorRole::Dead),
-    (describe_refused_writes, ColorRole::Dead),
-    (describe_stall, ColorRole::Lag),
-    (describe_follower, ColorRole::Text),
-];
+/// What moves in the picture at this moment. It is no problem, or none yet, and comes before all findings but alarms.
+const MOVEMENTS: [SceneDescriber; 4] =
+    [describe_lost_leader, describe_truncation, describe_slow_motion, describe_new_leader];
+/// What else the picture shows, if no finding is about it.
+const OTHER_STATES: [SceneDescriber; 2] = [describe_cut_link, describe_follower];
+
+/// The ways in which a finding shows in a partition, a cause before its effect.
+fn describers_of(finding: &Finding) -> &'static [SceneDescriber] {
+    match &finding.problem {
+        Problem::NoBroker { .. } | Problem::NoLeader { .. } | Problem::NoController { .. } => &[describe_lost_leader],
+        Problem::StaleLeader(_) => &[describe_stale_leader],
+        Problem::RecordsLost(_) | Problem::UncleanElection(_) => &[describe_truncation],
+        Problem::Stalled { .. } => &[describe_cut_link, describe_stall],
+        Problem::NodeDown { .. } | Problem::CatchingUp(_) => &[describe_follower],
+        Problem::UnderReplicated { .. } => &[describe_cut_link, describe_follower],
+        Problem::Diagnosed(diagnosis) => match diagnosis.cause {
+            DiagnosisCause::NotEnoughReplicas | DiagnosisCause::DiskFull => &[describe_refused_writes],
+            DiagnosisCause::LinkDown | DiagnosisCause::ClientLinkDown => &[describe_cut_link],
+            _ => &[],
+        },
+        _ => &[],
+    }
+}
+
+/// The sentence of the first describer that fits a partition, after the name of that partition and the number of others like it.
+fn describe_partitions(input: &SceneInput<'_>, describers: &[SceneDescriber]) -> Option<String> {
+    describers.iter().find_map(|describe| {
+        let mut described = input.partitions().filter_map(|(_, one)| Some((&one.name, describe(input, one)?)));
+        let (name, text) = described.next()?;
+
+        Some(match described.filter(|(_, other)| *other == text).count() {
+            _ if input.topic.partition_count <= 1 => text,
+            0 => format!("{name}: {text}"),
+            others => format!("{name} and {others} more: {text}"),
+        })
+    })
+}
+
+/// A finding in the words of the picture; `None` if it does not show there.
+fn describe_finding(input: &SceneInput<'_>, finding: &Finding) -> Option<String> {
+    let of_quorum = || {
+        matches!(finding.problem, Problem::NoController { .. })
+            .then(|| format!("{} No broker can become a new leader.", finding.symptom()))
+    };
+    describe_partitions(input, describers_of(finding)).or_else(of_quorum)
+}
+
+/// The sentence and its colour.
+fn choose_sentence(input: &SceneInput<'_>) -> (String, ColorRole) {
+    if input.view.awaits_prediction() {
+        return ("The clock waits for your answer.".to_owned(), ColorRole::Dim);
+    }
+    // The picture is old.
+    if let Some(finding) = input.findings.first().filter(|one| one.problem == Problem::NoResponse) {
+        return (finding.symptom(), ColorRole::Dead);
+    }
+
+    let worst_finding = |level: FindingLevel, role: ColorRole| {
+        let mut findings = input.findings.iter().filter(|finding| finding.level() == level);
+        Some((findings.find_map(|finding| describe_finding(input, finding))?, role))
+    };
+    let description = |describers: &[SceneDescriber]| Some((describe_partitions(input, describers)?, ColorRole::Text));
+
+    worst_finding(FindingLevel::Alarm, ColorRole::Dead)
+        .or_else(|| description(&MOVEMENTS))
+        .or_else(|| worst_finding(FindingLevel::Notice, ColorRole::Lag))
+        .or_else(|| description(&OTHER_STATES))
+        .unwrap_or_else(|| (describe_health(input), ColorRole::Text))
+}
 
 pub(super) fn add_sentence(scene: &mut Scene, input: &SceneInput<'_>) {
-    let findings = &input.findings;
-    let found = DESCRIBERS.iter().find_map(|(describe, role)| {
-        let (name, text) = input.partitions().find_map(|(_, one)| Some((&one.name, describe(input, one)?)))?;
-        Some((if input.topic.partition_count > 1 { format!("{name}: {text}") } else { text }, *role))
-    });
-    let (text, role) = match found {
-        _ if input.view.awaits_prediction() => ("The clock waits for your answer.".to_owned(), ColorRole::Dim),
-        // The picture is old.
-        _ if findings.first().is_some_and(|one| one.problem == Problem::NoResponse) => {
-            (findings[0].symptom(), ColorRole::Dead)
-        }
-        Some(found) => found,
-        None => match findings.iter().find(|one| matches!(one.problem, Problem::NoController { .. })) {
-            Some(finding) => (format!("{} No broker can become a new leader.", finding.symptom()), ColorRole::Dead),
-            None => (describe_health(input), ColorRole::Text),
-        },
-    };
+    let (text, role) = choose_sentence(input);
 
     // If the sentence does not fit, it is tried without the name of its partition.
     let area = input.geometry.sentence;

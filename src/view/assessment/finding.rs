@@ -3,10 +3,11 @@
 //! Invariant: the names of problems, levels and remedies are an interface for programs.
 
 use crate::{
-    AttachedClusterDataKind, BrokerCatchUpView, BrokerState, ClusterProblemDiagnosis, DiagnosisCause,
-    DiskRecordLossView, ExplanationSubject, FaultSuspect, GroupLagDiagnosis, LostRecords, NodeName,
-    ObservedInvariantViolation, OutageSummary, PartitionCount, PartitionName, QuorumOutage, StaleLeader, StuckGroup,
-    UncleanElection, UnhealthyPartition,
+    AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, ClusterProblemDiagnosis, CommitBeyondLogEnd,
+    DiagnosisCause, DiskRecordLossView, ExplanationSubject, FaultSuspect, GroupLagDiagnosis, GroupsWithoutCoordinator,
+    LongTransaction, LostRecords, NodeName, ObservedInvariantViolation, OutageSummary, PartitionCount, PartitionName,
+    PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup, ThrottledClient, UncleanElection, UnhealthyPartition,
+    UnreadableRecords, VoterShortage,
 };
 use serde::Serialize;
 use std::sync::Arc;
@@ -22,6 +23,8 @@ pub struct Finding {
     /// Another finding that has to end first.
     pub cause: Option<Box<Finding>>,
     pub remedy: Remedy,
+    /// The nodes whose failure would explain the problem. [`super::root_cause`] looks for it among them.
+    pub awaited_brokers: Vec<BrokerId>,
 }
 
 /// What is wrong.
@@ -61,10 +64,14 @@ pub enum Problem {
     },
     StaleLeader(StaleLeader),
     CatchingUp(BrokerCatchUpView),
+    /// A high watermark waits for a member of the ISR. Partitions below `min.insync.replicas` are not counted here.
     Stalled {
         partition: UnhealthyPartition,
         count: PartitionCount,
     },
+    /// True while a partition has a leader, an ISR smaller than its `min.insync.replicas`, and a log end offset on the leader above the high
+    /// watermark. The leader has acknowledged those records that had `acks=1`, and consumers cannot read them (KIP-966).
+    UnreadableRecords(UnreadableRecords),
     UnderReplicated {
         example: Option<PartitionName>,
         count: PartitionCount,
@@ -75,6 +82,22 @@ pub enum Problem {
     Diagnosed(ClusterProblemDiagnosis),
     GroupLag(GroupLagDiagnosis),
     GroupStuck(StuckGroup),
+    /// True while the named group's partition of `__consumer_offsets` has no leader that serves clients.
+    NoCoordinator(GroupsWithoutCoordinator),
+    /// True while the group's committed offset in the named partition is greater than the log end offset of its leader.
+    CommitBeyondLogEnd(CommitBeyondLogEnd),
+    /// True while the coordinator has the named transaction as ongoing, and it began at least [`crate::LONG_TRANSACTION_MS`] ago.
+    OpenTransaction(LongTransaction),
+    /// True if a broker has given the named client a throttle time within the last 15 s.
+    Throttled(ThrottledClient),
+    /// True while one of the `groups` of an application has a lag, and commits fewer records a second than are written to the topic.
+    Bottleneck {
+        bottleneck: PipelineBottleneck,
+        groups: Vec<Arc<str>>,
+    },
+    /// True while there is an active controller, and each `missing` voter is down or reaches no majority, so that the others are
+    /// exactly a majority.
+    NoSpareVoter(VoterShortage),
     /// Records wait for a group that has not committed often enough to be judged.
     CommitIntervalUnknown {
         group: Arc<str>,
@@ -110,7 +133,14 @@ pub enum Remedy {
 
 impl From<Problem> for Finding {
     fn from(problem: Problem) -> Finding {
-        let finding = Finding { problem, is_certain: true, diagnosis: None, cause: None, remedy: Remedy::None };
+        let finding = Finding {
+            problem,
+            is_certain: true,
+            diagnosis: None,
+            cause: None,
+            remedy: Remedy::None,
+            awaited_brokers: Vec::new(),
+        };
         let is_certain =
             finding.level() != FindingLevel::Unknown && finding.any_diagnosis().is_none_or(|one| one.is_certain);
         Finding { is_certain, ..finding }
@@ -118,12 +148,22 @@ impl From<Problem> for Finding {
 }
 
 impl Finding {
+    pub(super) fn awaiting(self, awaited_brokers: Vec<BrokerId>) -> Finding {
+        Finding { awaited_brokers, ..self }
+    }
+
     /// The diagnosis that it is, or has.
     pub fn any_diagnosis(&self) -> Option<&ClusterProblemDiagnosis> {
         match &self.problem {
             Problem::Diagnosed(diagnosis) | Problem::GroupLag(GroupLagDiagnosis { diagnosis, .. }) => Some(diagnosis),
             _ => self.diagnosis.as_ref(),
         }
+    }
+
+    /// The node that is down, unless a diagnosis has another cause for that than its process.
+    pub fn plainly_down_node(&self) -> Option<NodeName> {
+        let Problem::NodeDown { node, .. } = self.problem else { return None };
+        self.diagnosis.as_ref().is_none_or(|one| one.cause == DiagnosisCause::BrokerDown).then_some(node)
     }
 
     /// Its name in JSON.
@@ -147,17 +187,26 @@ impl Finding {
             Problem::Diagnosed(_) => "diagnosed",
             Problem::GroupLag(_) => "group_lag",
             Problem::GroupStuck(_) => "group_stuck",
+            Problem::UnreadableRecords(_) => "unreadable_records",
+            Problem::NoCoordinator(_) => "no_coordinator",
+            Problem::CommitBeyondLogEnd(_) => "commit_beyond_log_end",
+            Problem::OpenTransaction(_) => "open_transaction",
+            Problem::Throttled(_) => "throttled",
+            Problem::Bottleneck { .. } => "bottleneck",
+            Problem::NoSpareVoter(_) => "no_spare_voter",
             Problem::CommitIntervalUnknown { .. } => "commit_interval_unknown",
             Problem::NotObserved(_) => "not_observed",
         }
     }
 
+    /// How much it affects clients. It sets the colour wherever the finding is shown.
     pub fn level(&self) -> FindingLevel {
         use DiagnosisCause as Cause;
         let is_alarm = match &self.problem {
             Problem::CommitIntervalUnknown { .. } | Problem::NotObserved(_) => return FindingLevel::Unknown,
             Problem::NoResponse | Problem::NoBroker { .. } | Problem::RuleBroken(_) | Problem::RecordsLost(_) => true,
             Problem::NoController { .. } | Problem::NoLeader { .. } | Problem::StaleLeader(_) => true,
+            Problem::NoCoordinator(_) => true,
             Problem::DiskLoss(loss) => loss.is_permanent,
             Problem::UncleanElection(election) => election.lost_offsets > 0,
             Problem::Diagnosed(diagnosis) => !matches!(
@@ -175,6 +224,8 @@ impl Finding {
             | Problem::CatchingUp(_)
             | Problem::Stalled { .. } => false,
             Problem::UnderReplicated { .. } | Problem::Reassigning(_) | Problem::GroupStuck(_) => false,
+            Problem::UnreadableRecords(_) | Problem::CommitBeyondLogEnd(_) | Problem::OpenTransaction(_) => false,
+            Problem::Throttled(_) | Problem::Bottleneck { .. } | Problem::NoSpareVoter(_) => false,
         };
         if is_alarm { FindingLevel::Alarm } else { FindingLevel::Notice }
     }
@@ -186,6 +237,7 @@ impl Finding {
             Problem::Diagnosed(diagnosis) => diagnosis.cause == DiagnosisCause::DiskFull,
             Problem::NoBroker { .. } | Problem::NoController { .. } | Problem::NotServing { .. } => true,
             Problem::NoLeader { .. } | Problem::Stalled { .. } | Problem::UnderReplicated { .. } => true,
+            Problem::UnreadableRecords(_) => true,
             _ => false,
         }
     }
@@ -203,11 +255,23 @@ impl Finding {
             Problem::UnderReplicated { example: Some(name), .. } | Problem::StaleLeader(StaleLeader { name, .. }) => {
                 ExplanationSubject::Partition(name.clone())
             }
+            Problem::UnreadableRecords(unreadable) => ExplanationSubject::Partition(unreadable.partition.clone()),
+            Problem::OpenTransaction(long) => ExplanationSubject::Transaction(Arc::clone(&long.id)),
+            Problem::Bottleneck { bottleneck, .. } => {
+                ExplanationSubject::Application(Arc::clone(&bottleneck.application))
+            }
+            Problem::NoSpareVoter(shortage) => {
+                shortage.missing.first().map_or(ExplanationSubject::Quorum, |id| ExplanationSubject::Broker(*id))
+            }
             Problem::GroupLag(GroupLagDiagnosis { group, .. })
+            | Problem::NoCoordinator(GroupsWithoutCoordinator { group, .. })
+            | Problem::CommitBeyondLogEnd(CommitBeyondLogEnd { group, .. })
             | Problem::GroupStuck(StuckGroup { name: group, .. }) => ExplanationSubject::Group(Arc::clone(group)),
             Problem::Diagnosed(diagnosis) => match diagnosis.suspects.first() {
                 Some(FaultSuspect::Partition { partition }) => ExplanationSubject::Partition(partition.clone()),
-                _ if diagnosis.cause.is_of_clients() => ExplanationSubject::Diagnosis(diagnosis.cause),
+                _ if diagnosis.cause.is_of_clients() || diagnosis.cause == DiagnosisCause::Paused => {
+                    ExplanationSubject::Diagnosis(diagnosis.cause)
+                }
                 _ => ExplanationSubject::Headline,
             },
             _ => ExplanationSubject::Headline,

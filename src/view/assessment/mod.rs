@@ -6,105 +6,160 @@
 //! Not here: measuring disks, links and lags (`observation/diagnosis`), and the lengths of a headline (`tui`).
 
 mod finding;
+mod groups;
+mod rank;
+mod readiness;
 mod sentences;
 
 pub use finding::{Finding, FindingLevel, Problem, Remedy};
+pub use groups::{FindingGroup, describe_root_cause, group_findings, nodes_down_with, root_cause};
+pub use rank::RECENT_LOSS_MS;
+pub use readiness::check_readiness;
+pub use sentences::format_nodes;
 
 use crate::{
     AttachedClusterDataKind, BrokerCard, BrokerId, BrokerState, ClusterProblemDiagnosis, ClusterView,
-    DiagnosisCause as Cause, NodeName, PartitionSeverity, QuorumRoleView, UnhealthyPartition,
+    DiagnosisCause as Cause, GroupDetail, GroupState, GroupsWithoutCoordinator, NodeName, PartitionSeverity,
+    QuorumRoleView, StuckGroup, UnhealthyPartition,
 };
 
 /// The controller has elected a replica that returns within this time, if it ever does, in milliseconds.
 const ELECTION_MS: u64 = 2_000;
 
-/// Every problem of a cluster, the most important first.
+/// Every problem of a cluster, ranked by its present harm to clients.
 pub fn assess(view: &ClusterView) -> Vec<Finding> {
-    let health = &view.health;
     if view.host.attached.as_ref().is_some_and(|attached| !attached.connection_errors.is_empty()) {
         // Every other observation is old.
         return vec![Problem::NoResponse.into()];
     }
-    let diagnosed = |is_wanted: fn(Cause) -> bool| {
-        health
-            .diagnoses
-            .iter()
-            .filter(move |one| is_wanted(one.cause))
-            .map(|one| Finding::from(Problem::Diagnosed(one.clone())))
-    };
-    let (permanent_losses, other_losses): (Vec<_>, Vec<_>) =
-        losses(view).partition(|loss| loss.level() == FindingLevel::Alarm);
+
     let no_controller = no_controller(view);
     let mut found: Vec<Finding> = no_broker(view).into_iter().collect();
     found.extend(view.verdict.broken.clone().map(|broken| Problem::RuleBroken(broken).into()));
-    found.extend(permanent_losses);
-    found.extend(diagnosed(|cause| cause == Cause::DiskFull));
-    found.extend(no_controller.clone());
+    found.extend(losses(view));
+    found.extend(diagnosed(view));
+    found.extend(node_problems(view, no_controller.as_ref()));
+    found.extend(partition_problems(view, no_controller.as_ref()));
+    found.extend(client_problems(view));
+    found.extend(no_controller);
+    found.extend(missing_evidence(view).map(|kind| Problem::NotObserved(kind).into()));
 
-    let brokers_down = nodes_down(view, &view.brokers);
-    // An outage comes before its effects, unless the broker's return would not end them.
-    let (unrelated, leaderless): (Vec<_>, Vec<_>) =
-        leaderless(view, no_controller.as_ref()).partition(|one| outlasts(one, brokers_down.first()));
-    let mut refused_writes = diagnosed(|cause| cause == Cause::NotEnoughReplicas);
-    let has_hidden_cause =
-        health.diagnoses.iter().any(|one| matches!(one.cause, Cause::DiskFailed | Cause::BrokerUnreachable));
-    if view.totals.no_leader == 0 && !has_hidden_cause {
-        found.extend(&mut refused_writes);
-    }
-    found.extend(unrelated);
-    found.extend(brokers_down);
-    found.extend(device_faults(view));
-    found.extend(leaderless);
-    found.extend(refused_writes);
-    found.extend(health.stale_leader.clone().map(|stale| Problem::StaleLeader(stale).into()));
+    rank::sort_by_harm(&mut found, view);
+    found
+}
+
+/// The diagnoses that are problems of their own. The others belong to the finding about a node or a partition.
+fn diagnosed(view: &ClusterView) -> impl Iterator<Item = Finding> {
+    let is_own_problem = |cause: Cause| {
+        cause.is_of_replication()
+            || cause.is_of_clients()
+            || matches!(cause, Cause::DiskFull | Cause::ClientLinkDown | Cause::NotEnoughReplicas | Cause::Paused)
+    };
+
+    view.health.diagnoses.iter().filter(move |one| is_own_problem(one.cause)).map(|one| {
+        let finding = Finding::from(Problem::Diagnosed(one.clone()));
+        match one.cause {
+            Cause::NotEnoughReplicas => finding.awaiting(view.health.missing_for_min_isr.clone()),
+            _ => finding,
+        }
+    })
+}
+
+/// The problems of brokers and of the quorum's voters.
+fn node_problems(view: &ClusterView, no_controller: Option<&Finding>) -> Vec<Finding> {
+    let mut found = nodes_down(view, &view.brokers);
     found.extend(not_serving(view));
     found.extend(catching_up(view));
 
-    let unexplained = || find_diagnosis(view, |one| one.cause == Cause::Unknown);
-    let stalled = worst(view, PartitionSeverity::Stalled).next().cloned();
-    let count = view.partition_count(PartitionSeverity::Stalled);
-    found.extend(
-        stalled.map(|partition| Finding { diagnosis: unexplained(), ..Problem::Stalled { partition, count }.into() }),
-    );
-    found.extend(diagnosed(Cause::is_of_clients));
-    found.extend(health.lagging.clone().map(|lagging| Problem::GroupLag(lagging).into()));
-    let stuck = health.stuck.clone().filter(|stuck| health.lagging.as_ref().is_none_or(|one| one.group != stuck.name));
-    found.extend(stuck.map(|stuck| Problem::GroupStuck(stuck).into()));
-    found.extend(other_losses);
-    found.extend(
-        (view.totals.moving > 0 && no_controller.is_none()).then(|| Problem::Reassigning(view.totals.moving).into()),
-    );
-    found.extend(under_replicated(view).map(|finding| Finding { diagnosis: unexplained(), ..finding }));
     // Only the active controller of an attached cluster reports the others.
     let is_active = |card: &BrokerCard| card.quorum == QuorumRoleView::Controller && card.state.is_responsive();
     if view.host.attached.is_none() || no_controller.is_none() && view.nodes().any(is_active) {
         found.extend(nodes_down(view, &view.controllers));
     }
-    found.extend(diagnosed(|cause| cause == Cause::Paused));
-    found.extend(missing_evidence(view).map(|kind| Problem::NotObserved(kind).into()));
+
+    if let Some(shortage) = view.health.voter_shortage.as_ref().filter(|_| no_controller.is_none()) {
+        let finding = Finding::from(Problem::NoSpareVoter(shortage.clone())).awaiting(shortage.missing.clone());
+        found.push(Finding { is_certain: view.host.attached.is_none(), ..finding });
+    }
     found
 }
 
-/// The place of a faulty disk or link among the others, the worst first; `None` for any other cause.
-///
-/// A link that delivers nothing stops requests, lost messages cost a timeout each, and a slow device only delays them.
-fn device_fault_rank(cause: Cause) -> Option<u8> {
-    match cause {
-        Cause::LinkDown => Some(0),
-        Cause::ClientLinkDown => Some(1),
-        Cause::LinkLosesMessages => Some(2),
-        Cause::SlowDisk => Some(3),
-        Cause::SlowLink => Some(4),
-        _ => None,
+/// The problems of leaders, high watermarks and ISRs.
+fn partition_problems(view: &ClusterView, no_controller: Option<&Finding>) -> Vec<Finding> {
+    let health = &view.health;
+    let mut found: Vec<Finding> = leaderless(view, no_controller).collect();
+    if let Some(stale) = &health.stale_leader {
+        found.push(Finding::from(Problem::StaleLeader(stale.clone())).awaiting(vec![stale.broker]));
     }
+
+    found.extend(stalled(view));
+    found.extend(health.unreadable.clone().map(|unreadable| Problem::UnreadableRecords(unreadable).into()));
+    found.extend(under_replicated(view));
+    if view.totals.moving > 0 && no_controller.is_none() {
+        found.push(Problem::Reassigning(view.totals.moving).into());
+    }
+    found
 }
 
-/// The faulty disks and links, the worst first.
-fn device_faults(view: &ClusterView) -> impl Iterator<Item = Finding> {
-    let mut faults: Vec<_> =
-        view.health.diagnoses.iter().filter(|one| device_fault_rank(one.cause).is_some()).collect();
-    faults.sort_by_key(|one| device_fault_rank(one.cause));
-    faults.into_iter().map(|one| Problem::Diagnosed(one.clone()).into())
+/// The problems of groups, transactions and quotas.
+fn client_problems(view: &ClusterView) -> Vec<Finding> {
+    let health = &view.health;
+    let mut problems: Vec<Problem> = health.lagging.iter().cloned().map(Problem::GroupLag).collect();
+    problems.extend(stuck_groups(view).into_iter().map(Problem::GroupStuck));
+    problems.extend(health.commits_beyond_log_end.iter().cloned().map(Problem::CommitBeyondLogEnd));
+    problems.extend(health.long_transaction.clone().map(Problem::OpenTransaction));
+    problems.extend(health.throttled.clone().map(Problem::Throttled));
+    for (group, records) in health.awaiting_commit.iter().cloned() {
+        problems.push(Problem::CommitIntervalUnknown { group, records });
+    }
+
+    let mut found: Vec<Finding> = problems.into_iter().map(Finding::from).collect();
+    found.extend(bottleneck(view));
+    found.extend(no_coordinator(view));
+    found
+}
+
+fn selected_group(view: &ClusterView) -> Option<&GroupDetail> {
+    view.groups.as_ref()?.detail.as_deref()
+}
+
+/// The group that has made no progress for longest, and the selected group if it makes none either.
+fn stuck_groups(view: &ClusterView) -> Vec<StuckGroup> {
+    let selected = selected_group(view).and_then(|group| group.stuck_summary(view.at_ms));
+    let mut stuck: Vec<StuckGroup> = view.health.stuck.iter().cloned().chain(selected).collect();
+    stuck.dedup_by(|one, other| one.name == other.name);
+
+    // The diagnosis of a lag says more.
+    stuck.retain(|group| view.health.lagging.iter().all(|lagging| lagging.group != group.name));
+    stuck
+}
+
+/// The groups without a coordinator. It names the selected group if that is one of them.
+fn no_coordinator(view: &ClusterView) -> Option<Finding> {
+    let all = view.health.without_coordinator.as_ref();
+    let groups = match selected_group(view).filter(|group| group.state == GroupState::NoCoordinator) {
+        Some(selected) => GroupsWithoutCoordinator {
+            group: selected.name.clone(),
+            coordinator: selected.coordinator,
+            group_count: all.map_or(1, |all| all.group_count),
+        },
+        None => all?.clone(),
+    };
+
+    let coordinator = groups.coordinator;
+    let finding = Finding::from(Problem::NoCoordinator(groups)).awaiting(vec![coordinator]);
+    Some(Finding { is_certain: view.host.attached.is_none(), ..finding })
+}
+
+/// The slowest application of the pipelines, if the view has them.
+fn bottleneck(view: &ClusterView) -> Option<Finding> {
+    let pipelines = view.pipelines.as_deref()?;
+    let bottleneck = pipelines.bottleneck.clone()?;
+    let groups = pipelines.application(&bottleneck.application)?.groups.clone();
+
+    // Rates over a few seconds can mislead. The trend of a lag also allows for the group's commit interval.
+    let is_certain = view.health.lagging.iter().any(|lagging| groups.contains(&lagging.group));
+    Some(Finding { is_certain, ..Problem::Bottleneck { bottleneck, groups }.into() })
 }
 
 fn find_diagnosis(
@@ -199,7 +254,7 @@ fn nodes_down(view: &ClusterView, cards: &[BrokerCard]) -> Vec<Finding> {
         let is_certain = diagnosis.as_ref().is_none_or(|one| one.is_certain);
         let remedy = if is_plain && is_down(card) { Remedy::Start(vec![node]) } else { Remedy::None };
         let problem = Problem::NodeDown { node, state: card.state.clone(), outage };
-        Some((rank, Finding { problem, is_certain, diagnosis, cause: None, remedy }))
+        Some((rank, Finding { is_certain, diagnosis, remedy, ..problem.into() }))
     };
     let mut found: Vec<_> = cards.iter().filter_map(finding).collect();
     found.sort_by_key(|(rank, _)| *rank);
@@ -210,7 +265,7 @@ fn not_serving(view: &ClusterView) -> impl Iterator<Item = Finding> {
     view.brokers.iter().filter(|card| matches!(card.state, BrokerState::Starting | BrokerState::Fenced)).map(|card| {
         let problem =
             Problem::NotServing { node: view.node_name(card.id), is_fenced: card.state == BrokerState::Fenced };
-        Finding { is_certain: view.host.attached.is_none(), ..problem.into() }
+        Finding { is_certain: view.host.attached.is_none(), ..problem.into() }.awaiting(vec![card.id])
     })
 }
 
@@ -238,7 +293,14 @@ fn leaderless(view: &ClusterView, no_controller: Option<&Finding>) -> impl Itera
             partition: partition.clone(),
             count: view.partition_count(PartitionSeverity::NoLeader),
         };
-        Finding { problem, is_certain, diagnosis: None, cause: no_controller.cloned().map(Box::new), remedy }
+        let awaited_brokers = match &remedy {
+            Remedy::Start(nodes) => nodes.iter().map(|node| node.id).collect(),
+            Remedy::ElectUnclean(_) => Vec::new(),
+            // A leader that is down stays in the ISR until the controller fences it.
+            Remedy::Wait | Remedy::None => partition.candidates.eligible.clone(),
+        };
+        let cause = no_controller.cloned().map(Box::new);
+        Finding { problem, is_certain, diagnosis: None, cause, remedy, awaited_brokers }
     })
 }
 
@@ -272,22 +334,41 @@ fn leaderless_remedy(view: &ClusterView, partition: &UnhealthyPartition) -> (Rem
     }
 }
 
-/// Whether a partition stays without a leader if the broker of this outage returns.
-fn outlasts(leaderless: &Finding, outage: Option<&Finding>) -> bool {
-    let Some(Problem::NodeDown { node, .. }) = outage.map(|outage| &outage.problem) else { return false };
-    match &leaderless.remedy {
-        Remedy::Start(needed) => !needed.contains(node),
-        Remedy::ElectUnclean(_) => true,
-        Remedy::Wait | Remedy::None => false,
-    }
+/// The suspects of a partition's problem that no node, disk or link explains.
+fn unexplained(view: &ClusterView) -> Option<ClusterProblemDiagnosis> {
+    find_diagnosis(view, |one| one.cause == Cause::Unknown)
+}
+
+fn stalled(view: &ClusterView) -> Option<Finding> {
+    let partition = worst(view, PartitionSeverity::Stalled).next()?.clone();
+    let all = view.partition_count(PartitionSeverity::Stalled);
+    // Below `min.insync.replicas`, a write with `acks=all` does not wait: it is refused.
+    let refusing = view.health.unreadable.as_ref().map(|unreadable| unreadable.count).unwrap_or_default();
+    let count = all.without(refusing);
+
+    let in_sync = [partition.waits_for.as_slice(), &partition.candidates.eligible].concat();
+    let diagnosis = unexplained(view).filter(|_| down_among(view, &in_sync).is_empty());
+    Some(Finding { diagnosis, ..Problem::Stalled { partition, count }.into() }.awaiting(in_sync))
 }
 
 fn under_replicated(view: &ClusterView) -> Option<Finding> {
     let count = view.partition_count(PartitionSeverity::MissingCopy);
-    let example = worst(view, PartitionSeverity::MissingCopy).next().map(|partition| partition.name.clone());
+    if count.is_zero() {
+        return None;
+    }
+
+    let partition = worst(view, PartitionSeverity::MissingCopy).next();
+    let problem = Problem::UnderReplicated { example: partition.map(|one| one.name.clone()), count };
     // Without a controller the brokers can disagree, and a client cannot tell whose metadata is the newest.
     let is_certain = view.host.attached.is_none() || view.health.no_controller_since_ms.is_none();
-    (!count.is_zero()).then(|| Finding { is_certain, ..Problem::UnderReplicated { example, count }.into() })
+    let diagnosis = unexplained(view);
+
+    let out_of_sync = match partition {
+        _ if diagnosis.is_some() => Vec::new(),
+        Some(partition) => [partition.waits_for.as_slice(), &partition.candidates.ineligible].concat(),
+        None => view.brokers.iter().map(|card| card.id).collect(),
+    };
+    Some(Finding { is_certain, diagnosis, ..problem.into() }.awaiting(out_of_sync))
 }
 
 /// What an attached cluster has not shown, and a healthy state needs.

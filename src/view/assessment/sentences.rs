@@ -4,20 +4,56 @@
 
 use super::{Finding, Problem, Remedy};
 use crate::{
-    AttachedClusterDataKind, BrokerId, BrokerState, NodeName, QuorumOutage, StaleLeader, UncleanElection,
-    UnhealthyPartition,
+    AttachedClusterDataKind, BrokerId, BrokerState, CommitBeyondLogEnd, DiagnosisCause, NodeName, PartitionCount,
+    PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, UncleanElection, UnhealthyPartition, VoterShortage,
 };
-use kafkarium_base::format::{format_counted_noun, format_duration};
-use kafkarium_command::values::join_ids;
+use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands, inflect};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
+/// `1,204 records`.
 fn format_records(count: u64, noun: &str) -> String {
-    format_counted_noun(usize::try_from(count).unwrap_or(usize::MAX), noun)
+    format!("{} {}", format_thousands(i64::try_from(count).unwrap_or(i64::MAX)), inflect(noun, count == 1))
 }
 
-/// `broker 3`, or `brokers 3,4`.
+/// A duration without its milliseconds.
+fn format_seconds(duration_ms: u64) -> String {
+    format_duration(duration_ms / 1_000 * 1_000)
+}
+
+/// `broker 3`, or `brokers 2, 3 and 4`.
 fn format_ids(role: &str, ids: &[BrokerId]) -> String {
-    format!("{role}{} {}", if ids.len() == 1 { "" } else { "s" }, join_ids(ids))
+    match ids {
+        [] => format!("no {role}"),
+        [only] => format!("{role} {only}"),
+        [others @ .., last] => {
+            let others: Vec<String> = others.iter().map(ToString::to_string).collect();
+            format!("{role}s {} and {last}", others.join(", "))
+        }
+    }
+}
+
+/// `brokers 2 and 3`, or `broker 2 and controller 101`.
+pub fn format_nodes(nodes: &[NodeName]) -> String {
+    let (controllers, brokers): (Vec<NodeName>, Vec<NodeName>) =
+        nodes.iter().partition(|node| node.is_dedicated_controller);
+    let roles = [("broker", brokers), ("controller", controllers)];
+    let present = roles.iter().filter(|(_, nodes)| !nodes.is_empty());
+    present.map(|(role, nodes)| format_ids(role, &ids_of(nodes))).collect::<Vec<_>>().join(" and ")
+}
+
+/// The remedy for nodes that are down.
+pub(super) fn start_sentence(nodes: &[NodeName]) -> String {
+    format!("Bring {} back.", format_nodes(nodes))
+}
+
+/// The name of the only partition, or else their number.
+fn format_partitions(example: &PartitionName, count: PartitionCount) -> String {
+    if count.total() <= 1 { example.to_string() } else { count.to_string() }
+}
+
+/// The name of the only partition or their number, and the verb that agrees with it.
+fn partitions_with_verb(example: &PartitionName, count: PartitionCount, singular: &str, plural: &str) -> String {
+    if count.total() <= 1 { format!("{example} {singular}") } else { count.with_verb(singular, plural) }
 }
 
 fn ids_of(nodes: &[NodeName]) -> Vec<BrokerId> {
@@ -27,12 +63,29 @@ fn ids_of(nodes: &[NodeName]) -> Vec<BrokerId> {
 impl Finding {
     /// The problem, then its cause, then what ends it.
     pub fn sentences(&self) -> Vec<String> {
-        if let Some(diagnosis) = self.any_diagnosis() {
-            return diagnosis.sentences().collect();
-        }
-        let mut sentences = vec![self.symptom()];
-        sentences.extend(self.reasons());
+        let mut sentences = self.statements();
         sentences.extend(self.remedy_sentence());
+        sentences
+    }
+
+    /// The sentences without the remedy. There is at least one.
+    pub(super) fn statements(&self) -> Vec<String> {
+        let Some(diagnosis) = self.any_diagnosis().filter(|one| one.cause != DiagnosisCause::CatchingUp) else {
+            return [vec![self.symptom()], self.reasons()].concat();
+        };
+
+        let mut sentences: Vec<String> = diagnosis.sentences().collect();
+        match diagnosis.cause {
+            // The symptom is the state of partitions, which other findings have, with their own causes.
+            DiagnosisCause::BrokerDown | DiagnosisCause::DiskFailed
+                if matches!(self.problem, Problem::NodeDown { .. }) =>
+            {
+                sentences.remove(0);
+            }
+            // The finding is about the disk or link, so that comes before its symptom.
+            cause if cause.is_of_replication() => sentences.swap(0, 1),
+            _ => {}
+        }
         sentences
     }
 
@@ -63,15 +116,28 @@ impl Finding {
             Problem::NotServing { node, is_fenced: true } => format!("{node:#} is fenced."),
             Problem::NotServing { node, .. } if self.is_certain => format!("{node:#} is starting."),
             Problem::NotServing { node, .. } => format!("{node:#} has not answered yet."),
-            Problem::NoLeader { partition, .. } => format!("{} has no leader.", partition.name),
-            Problem::StaleLeader(StaleLeader { name, broker }) => {
-                format!("Broker {broker} still acts as the leader of {name}.")
+            Problem::NoLeader { partition, count } => {
+                format!("{} no leader.", partitions_with_verb(&partition.name, *count, "has", "have"))
+            }
+            Problem::StaleLeader(StaleLeader { name, broker, count }) => {
+                format!("Broker {broker} still acts as the leader of {}.", format_partitions(name, count.shortened()))
             }
             Problem::CatchingUp(one) if self.is_certain => {
                 format!("Broker {} is back, and fetches what it missed.", one.broker)
             }
             Problem::CatchingUp(one) => format!("Broker {} is back, and has to fetch what it missed.", one.broker),
-            Problem::Stalled { count, .. } => format!("{}: acks=all waits.", count.with_verb("stalls", "stall")),
+            Problem::Stalled { partition, count } => {
+                format!("Writes with acks=all wait in {}.", format_partitions(&partition.name, *count))
+            }
+            Problem::UnreadableRecords(unreadable) => format!(
+                "Consumers cannot read the last {} of {} yet.",
+                if unreadable.records == 1 {
+                    "record".to_owned()
+                } else {
+                    format_records(unreadable.records, "record")
+                },
+                format_partitions(&unreadable.partition, unreadable.count.shortened())
+            ),
             Problem::UnderReplicated { count, .. } if !self.is_certain => {
                 format!("{} under-replicated in the metadata of one broker.", count.with_verb("is", "are"))
             }
@@ -84,9 +150,42 @@ impl Finding {
             Problem::GroupStuck(stuck) => format!(
                 "{} has committed nothing in {} for {}.",
                 stuck.name,
-                stuck.partition,
-                format_duration(stuck.stalled_ms / 1_000 * 1_000)
+                format_partitions(&stuck.partition, PartitionCount { user: stuck.partitions as u32, internal: 0 }),
+                format_seconds(stuck.stalled_ms)
             ),
+            Problem::NoCoordinator(groups) => match groups.group_count {
+                0 | 1 => format!("{} has no coordinator.", groups.group),
+                count => format!(
+                    "{} and {} have no coordinator.",
+                    groups.group,
+                    format_counted_noun(count - 1, "other group")
+                ),
+            },
+            Problem::CommitBeyondLogEnd(CommitBeyondLogEnd { group, partition, partition_count, .. }) => {
+                let count = PartitionCount { user: *partition_count as u32, internal: 0 };
+                format!("{group} has committed beyond the end of {}.", format_partitions(partition, count))
+            }
+            Problem::OpenTransaction(long) => match long.transaction_count {
+                0 | 1 => format!("{} has had a transaction open for {}.", long.id, format_seconds(long.open.for_ms)),
+                count => format!("{count} transactions have been open for up to {}.", format_seconds(long.open.for_ms)),
+            },
+            Problem::Throttled(throttled) => match throttled.client_count {
+                0 | 1 => format!("A quota slows {}.", throttled.client),
+                count => {
+                    format!("Quotas slow {} and {}.", throttled.client, format_counted_noun(count - 1, "other client"))
+                }
+            },
+            Problem::Bottleneck { bottleneck, .. } => {
+                format!(
+                    "{} {} the bottleneck.",
+                    bottleneck.application,
+                    if self.is_certain { "is" } else { "seems to be" }
+                )
+            }
+            Problem::NoSpareVoter(VoterShortage { voters, missing }) => {
+                let state = if self.is_certain { "are up and connected" } else { "are known to be up" };
+                format!("Only {} of {voters} voters {state}.", voters - missing.len())
+            }
             Problem::CommitIntervalUnknown { group, records } => {
                 format!("{group} has not committed {} yet.", format_records(*records, "record"))
             }
@@ -95,10 +194,22 @@ impl Finding {
         }
     }
 
+    /// The same without the number of internal partitions, unless there are no others.
+    pub fn short_symptom(&self) -> String {
+        let mut shortened = self.clone();
+        if let Problem::NoLeader { count, .. }
+        | Problem::Stalled { count, .. }
+        | Problem::UnderReplicated { count, .. } = &mut shortened.problem
+        {
+            *count = count.shortened();
+        }
+        shortened.symptom()
+    }
+
     /// The cause and further effects, a sentence each.
     pub fn reasons(&self) -> Vec<String> {
         let reason = match &self.problem {
-            Problem::NoLeader { partition, .. } => return self.leaderless_reasons(partition),
+            Problem::NoLeader { partition, count } => return self.leaderless_reasons(partition, *count),
             Problem::NoController { election, .. } => {
                 return vec![quorum_reason(election.as_ref()), "No partition can get a new leader.".to_owned()];
             }
@@ -117,6 +228,43 @@ impl Finding {
                 "It runs, but the controller lets it lead no partition.".to_owned()
             }
             Problem::StaleLeader(_) => "It is replaced, so records that it accepts with acks=1 can be lost.".to_owned(),
+            Problem::UnreadableRecords(_) => {
+                "A high watermark does not advance below min.insync.replicas, even for records that were acknowledged with acks=1.".to_owned()
+            }
+            Problem::NoCoordinator(_) => "Members keep reading, but cannot join or commit.".to_owned(),
+            Problem::CommitBeyondLogEnd(CommitBeyondLogEnd { partition, committed, log_end, .. }) => {
+                let committed = format_thousands(*committed);
+                let log_end = format_thousands(*log_end);
+                return vec![
+                    format!("Its offset in {partition} is {committed}, but the log ends at {log_end}."),
+                    "It can skip the records that are written up to that offset: `group reset` moves it back.".to_owned(),
+                ];
+            }
+            Problem::OpenTransaction(long) => {
+                let partitions = format_counted_noun(long.open.partitions, "partition");
+                let left = format_seconds(long.open.timeout_ms.saturating_sub(long.open.for_ms));
+                return match long.transaction_count {
+                    0 | 1 => vec![
+                        format!("Consumers with read_committed wait in {partitions}."),
+                        format!("It times out in {left}."),
+                    ],
+                    _ => vec![
+                        "Consumers with read_committed wait.".to_owned(),
+                        format!("The oldest, of {}, times out in {left}.", long.id),
+                    ],
+                };
+            }
+            Problem::Throttled(throttled) => {
+                let subject = if throttled.client_count > 1 { "them" } else { "it" };
+                format!("Brokers make {subject} wait up to {} after a request.", format_duration(throttled.throttle_ms))
+            }
+            Problem::Bottleneck { bottleneck: PipelineBottleneck { topic, waits, takes_per_s, offered_per_s, .. }, .. } => {
+                return vec![
+                    format!("It takes {takes_per_s} of the {offered_per_s} records/s that {topic} gets."),
+                    format!("Its lag is {}.", format_records(*waits, "record")),
+                ];
+            }
+            Problem::NoSpareVoter(_) => "If one more fails, there is no controller.".to_owned(),
             Problem::CommitIntervalUnknown { .. } => {
                 "Its commit interval is not known yet: `status --why --for 2m` observes it.".to_owned()
             }
@@ -125,18 +273,26 @@ impl Finding {
         vec![reason]
     }
 
-    fn leaderless_reasons(&self, partition: &UnhealthyPartition) -> Vec<String> {
+    fn leaderless_reasons(&self, partition: &UnhealthyPartition, count: PartitionCount) -> Vec<String> {
         let candidates = &partition.candidates;
         let replicas = [&candidates.eligible[..], &candidates.ineligible].concat();
+        // Other partitions can have other candidates, so the reason names its own.
+        let name = &partition.name;
+        let is_only_one = count.total() <= 1;
+        let subject = if is_only_one { "It".to_owned() } else { name.to_string() };
+        let of_name = if is_only_one { String::new() } else { format!(" of {name}") };
+
         let mut reasons = vec![match (&self.remedy, &replicas[..]) {
             (Remedy::Wait, _) if self.cause.is_some() => {
-                "An eligible replica runs, but no controller can elect it.".to_owned()
+                format!("An eligible replica{of_name} runs, but no controller can elect it.")
             }
-            (Remedy::Wait, _) => "The controller has yet to elect one.".to_owned(),
-            (Remedy::Start(_), [only]) => format!("It has only one replica, on broker {only}."),
-            _ if candidates.eligible.is_empty() => "No replica is known to have every record.".to_owned(),
-            _ => format!("Only {} can have every record.", format_ids("broker", &candidates.eligible)),
+            (Remedy::Wait, _) => format!("The controller has yet to elect an eligible replica{of_name}."),
+            (Remedy::Start(_), [only]) => format!("{subject} has only one replica, on broker {only}."),
+            _ if candidates.eligible.is_empty() => format!("No replica{of_name} is known to have every record."),
+            _ if candidates.ineligible.is_empty() => format!("No replica{of_name} is available."),
+            _ => format!("Only {} can have every record{of_name}.", format_ids("broker", &candidates.eligible)),
         }];
+
         if matches!(self.remedy, Remedy::Start(_))
             && !candidates.eligible.is_empty()
             && !candidates.ineligible.is_empty()
@@ -146,8 +302,9 @@ impl Finding {
                 format_ids("broker", &candidates.ineligible)
             ));
         }
-        if &*partition.name.topic == "__consumer_offsets" {
-            reasons.push("Its groups have no coordinator, so they cannot join or commit.".to_owned());
+
+        if &*name.topic == "__consumer_offsets" {
+            reasons.push(format!("The groups in {name} have no coordinator, so they cannot join or commit."));
             reasons.extend(
                 (replicas.len() == 1)
                     .then(|| "offsets.topic.replication.factor was 1, and `reassign` adds replicas.".to_owned()),
@@ -160,10 +317,7 @@ impl Finding {
     pub fn remedy_sentence(&self) -> Option<String> {
         match &self.remedy {
             Remedy::None | Remedy::Wait => None,
-            Remedy::Start(nodes) => {
-                let role = if nodes.iter().all(|node| node.is_dedicated_controller) { "controller" } else { "broker" };
-                Some(format!("Bring {} back.", format_ids(role, &ids_of(nodes))))
-            }
+            Remedy::Start(nodes) => Some(start_sentence(nodes)),
             Remedy::ElectUnclean(name) => Some(format!("`elect unclean {name}` ends it, and can lose records.")),
         }
     }

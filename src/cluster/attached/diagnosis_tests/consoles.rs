@@ -159,7 +159,7 @@ fn read_answer(request: &ViewRequest, mut view: impl FnMut(&ViewRequest) -> Clus
     let headline = cluster_headline(&view(request));
     let explained = view(&ViewRequest { explain: Some(headline.subject.clone()), ..request.clone() });
     let steps = explained.explanation.into_iter().flat_map(|explanation| explanation.steps);
-    let lagging = explained.health.lagging.map(|lagging| lagging.diagnosis);
+    let lagging = explained.health.lagging.into_iter().map(|lagging| lagging.diagnosis);
     ConsoleAnswer {
         headline: headline.to_text(),
         chip: headline.chip,

@@ -1,7 +1,8 @@
 //! The answers of both consoles to an operator's questions about a failover.
 
 use super::consoles::ObservedSimulation;
-use kafkarium_view::{BrokerId, FaultSuspect, ViewRequest, ViewTimeMode};
+use kafkarium_view::assessment::{Finding, FindingGroup, check_readiness, group_findings};
+use kafkarium_view::{BrokerId, ExplanationSubject, FaultSuspect, ViewRequest, ViewTimeMode};
 
 /// Runs each line, and lets both consoles observe its effect.
 fn observe(lines: &[&str]) -> ObservedSimulation {
@@ -96,4 +97,82 @@ fn the_metadata_comes_from_a_broker_that_reaches_the_controller() {
     for answer in simulation.answers() {
         assert!(answer.diagnoses.iter().any(|one| one.involves_broker(BrokerId(1))), "{answer:#?}");
     }
+}
+
+/// The findings of the cluster's own console, and their text in `status --why`.
+fn own_findings(simulation: &ObservedSimulation) -> (Vec<Finding>, String) {
+    let findings = simulation.timeline.diagnosis_report().expect("it has an observer").findings;
+    let text = group_findings(&findings).iter().flat_map(FindingGroup::sentences).collect::<Vec<_>>().join(" ");
+    (findings, text)
+}
+
+#[test]
+#[ignore = "slow"]
+fn partitions_below_min_isr_are_counted_and_do_not_also_stall() {
+    let mut simulation = observe(&[
+        "topic create t --assignment 1:2,1:2,1:2,1:3 --set min.insync.replicas=2",
+        "stop 2",
+        "produce t --count 5 --partition 0 --acks 1",
+    ]);
+    assert_headlines(&mut simulation, "WRITES REFUSED", "3 partitions refuse writes with acks=all.");
+
+    let (findings, text) = own_findings(&simulation);
+    assert!(text.contains("Consumers cannot read the last 5 records of t-0 yet.") && !text.contains("wait"), "{text}");
+    assert!(check_readiness(&findings).is_err());
+
+    simulation.execute("start 2");
+    simulation.run_for(6_000);
+    assert_eq!(own_findings(&simulation).1, "");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_commit_beyond_the_log_end_is_a_finding_until_the_log_reaches_it() {
+    let mut simulation = observe(&[
+        "topic create t --assignment 2:3 --set min.insync.replicas=1\nproduce t --count 10\nconsume t --group billing",
+        "stop 3\nproduce t --count 20",
+        "",
+        "consume stop",
+        "kill 2\nstart 3",
+        "elect unclean t-0\nstart 2",
+    ]);
+    let (_, text) = own_findings(&simulation);
+    assert!(
+        text.contains("billing has committed beyond the end of t-0. Its offset in t-0 is 30, but the log ends at 10."),
+        "{text}"
+    );
+
+    simulation.execute("produce t --count 20");
+    simulation.run_for(3_000);
+    assert!(own_findings(&simulation).0.iter().all(|finding| finding.kind() != "commit_beyond_log_end"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_group_without_members_is_not_explained_by_a_link() {
+    let mut simulation = observe(&[
+        "topic create t --assignment 1:2:3\nproduce t --rate 20/s\nconsume t --group billing",
+        "consume stop",
+        "link delay 1,2,3 clients 200ms",
+    ]);
+    simulation.run_for(18_000);
+
+    let (findings, text) = own_findings(&simulation);
+    let lag = findings.iter().find(|finding| finding.kind() == "group_lag").and_then(Finding::any_diagnosis);
+    assert_eq!(lag.map(|diagnosis| &*diagnosis.summary), Some("It has no member."), "{text}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_slow_link_is_not_dated_to_an_earlier_recovery() {
+    let mut simulation = observe(&["topic create t --assignment 1:2:3\nproduce t --rate 20/s", "kill 2", "heal", ""]);
+    let fault_ms = simulation.timeline.now().as_millis();
+    simulation.execute("link delay 1 2,3 300ms");
+    simulation.run_for(5_000);
+
+    let request = ViewRequest { explain: Some(ExplanationSubject::Headline), ..ViewRequest::default() };
+    let view = simulation.timeline.refresh_observer(ViewTimeMode::default(), &request).view(&request);
+    let steps = view.explanation.expect("the link has a symptom").steps;
+    assert!(steps.iter().any(|step| step.text.starts_with("Link")), "{steps:#?}");
+    assert!(steps.iter().all(|step| step.at_ms + 500 >= fault_ms), "{steps:#?}");
 }

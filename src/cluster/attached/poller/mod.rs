@@ -199,6 +199,10 @@ impl ClusterPoller {
         if now.groups.is_some() && before.groups.is_none() {
             fresh.push(|kind| matches!(kind, Kind::Groups(_)));
         }
+        if before.transactions && !now.transactions {
+            // Without further responses, a transaction would seem to stay open.
+            self.remote.transactions.clear();
+        }
         if now.transactions && !before.transactions {
             fresh.push(|kind| matches!(kind, Kind::Transactions(_) | Kind::TransactionDetails(_)));
         }

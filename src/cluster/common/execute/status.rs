@@ -5,6 +5,7 @@ use kafkarium_base::format::format_counted_noun;
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_command::racks;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::BrokerState;
@@ -30,7 +31,40 @@ pub struct ClusterStatus<'a> {
 pub struct StatusPartitionCounts {
     pub all: u64,
     pub leaderless: u64,
+    /// A replica on a broker that is down counts as out of sync, even while the ISR lists it.
     pub under_replicated: u64,
+    /// The smaller count of the metadata, while no controller has removed such replicas from the ISRs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub under_replicated_in_metadata: Option<u64>,
+}
+
+impl StatusPartitionCounts {
+    /// Adds the partitions whose ISR is complete only because it lists a broker that is `down`.
+    #[must_use]
+    pub fn with_brokers_down(self, image: &MetadataImage, down: &[BrokerId]) -> StatusPartitionCounts {
+        let states = image.partitions().map(|(.., state)| state);
+        let outdated =
+            states.filter(|state| !state.is_under_replicated() && state.isr.iter().any(|id| down.contains(id)));
+
+        match outdated.count() as u64 {
+            0 => self,
+            outdated => StatusPartitionCounts {
+                under_replicated: self.all.min(self.under_replicated + outdated),
+                under_replicated_in_metadata: Some(self.under_replicated),
+                ..self
+            },
+        }
+    }
+
+    fn describe(self) -> String {
+        let StatusPartitionCounts { all, leaderless, under_replicated, under_replicated_in_metadata } = self;
+        let all = format_counted_noun(all, "partition");
+        let metadata = under_replicated_in_metadata.map(|count| format!(" (the metadata still says {count})"));
+        format!(
+            "{all}, {leaderless} without a leader, {under_replicated} under-replicated{}",
+            metadata.unwrap_or_default()
+        )
+    }
 }
 
 impl ClusterStatus<'_> {
@@ -58,10 +92,7 @@ impl ClusterStatus<'_> {
         for id in &self.full_disks {
             lines.push(format!("broker {id}: the disk is full, so it accepts no records"));
         }
-        if let Some(StatusPartitionCounts { all, leaderless, under_replicated }) = self.partitions {
-            let all = format_counted_noun(all as usize, "partition");
-            lines.push(format!("{all}, {leaderless} without a leader, {under_replicated} under-replicated"));
-        }
+        lines.extend(self.partitions.map(StatusPartitionCounts::describe));
 
         let states = self.brokers.iter().map(|(id, state, _)| (id.to_string(), json!(state.name())));
         let mut data = json!({
@@ -179,18 +210,23 @@ pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
     host.audit_records();
     let (controllers, brokers): (Vec<_>, Vec<_>) =
         host.list_nodes().into_iter().partition(|node| host.is_dedicated_controller(node.id));
-    let partitions = host.metadata_image().map_or(0, |image| image.partitions().count());
+    let image = host.metadata_image().unwrap_or_default();
     let StatusMetrics { controller, leaderless, under_replicated, faults, records } =
         host.query_state(&ClusterReportScope::BROKERS, StatusMetrics::read);
 
     // If no broker answers, the partitions are not known.
     let is_known = brokers.iter().any(|broker| broker.state.is_responsive());
+    let all = image.partitions().count() as u64;
+    let counts = StatusPartitionCounts { all, leaderless, under_replicated, under_replicated_in_metadata: None };
+    let down: Vec<BrokerId> =
+        brokers.iter().filter(|broker| !broker.state.is_responsive()).map(|broker| broker.id).collect();
+
     let status = ClusterStatus {
         brokers: brokers.iter().map(|broker| (broker.id, &broker.state, broker.rack.as_deref())).collect(),
         dedicated_controllers: controllers.iter().map(|node| (node.id, &node.state)).collect(),
         controller,
         full_disks: host.brokers_with_full_disk(),
-        partitions: is_known.then_some(StatusPartitionCounts { all: partitions as u64, leaderless, under_replicated }),
+        partitions: is_known.then(|| counts.with_brokers_down(&image, &down)),
     };
 
     let up = status.running_broker_count();

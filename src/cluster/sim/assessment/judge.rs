@@ -101,6 +101,13 @@ impl Judge {
             }
             Problem::NoResponse
             | Problem::DiskLoss(_)
+            | Problem::UnreadableRecords(_)
+            | Problem::NoCoordinator(_)
+            | Problem::CommitBeyondLogEnd(_)
+            | Problem::OpenTransaction(_)
+            | Problem::Throttled(_)
+            | Problem::Bottleneck { .. }
+            | Problem::NoSpareVoter(_)
             | Problem::CommitIntervalUnknown { .. }
             | Problem::NotObserved(_) => return None,
         };

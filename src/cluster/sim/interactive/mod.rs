@@ -529,6 +529,15 @@ impl InteractiveSim {
         self.timeline.cluster_report(self.clock_mode(), scope)
     }
 
+    /// Whether a produce with `acks=all` would succeed.
+    ///
+    /// # Errors
+    /// The reason, as sentences.
+    pub fn check_ready(&self) -> Result<(), String> {
+        let findings = self.timeline.diagnosis_report().map(|report| report.findings).unwrap_or_default();
+        kafkarium_view::assessment::check_readiness(&findings)
+    }
+
     /// The events after one, by its number.
     pub fn events_after(&self, after: u64) -> EventPage {
         self.observer().events_after(after)

@@ -19,6 +19,7 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     BrokerState, CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer, QuorumMemberView,
     QuorumOutage, QuorumReachability, QuorumRoleView, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
+    VoterShortage,
 };
 use std::collections::BTreeMap;
 
@@ -115,6 +116,22 @@ impl<'a> QuorumReader<'a> {
             _ if self.reachable_voter_count(broker.id, needed) > needed.len() / 2 => QuorumReachability::Majority,
             _ => QuorumReachability::Minority,
         }
+    }
+
+    /// The voters that are missing, if the others are exactly a majority.
+    pub(crate) fn voter_shortage(&self) -> Option<VoterShortage> {
+        self.controller.active()?;
+        let voters = self.brokers.voters(self.image);
+        let is_missing = |broker: &ObservedBroker| match broker.state {
+            // An attached console has not asked it yet.
+            BrokerState::Starting if self.is_attached => false,
+            _ => self.quorum_reachability(broker, &voters) != QuorumReachability::Majority,
+        };
+
+        let missing: Vec<BrokerId> =
+            voters.iter().copied().filter(|id| self.brokers.get(*id).is_some_and(is_missing)).collect();
+        let is_bare_majority = voters.len() - missing.len() == voters.len() / 2 + 1;
+        (!missing.is_empty() && is_bare_majority).then_some(VoterShortage { voters: voters.len(), missing })
     }
 
     fn quorum_member_view(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumMemberView {

@@ -13,7 +13,7 @@ use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId};
 use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{OpenTransaction, PartitionName, TransactionRow};
+use kafkarium_view::{LONG_TRANSACTION_MS, LongTransaction, OpenTransaction, PartitionName, TransactionRow};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -294,6 +294,19 @@ impl CoordinatorSnapshots {
     ) -> impl Iterator<Item = (BrokerId, &'a ObservedTransactionalId)> {
         let up = self.transactions.iter().filter(|(broker, _)| is_broker_up(liveness, **broker));
         up.flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)))
+    }
+
+    /// The oldest of the transactions that have been open for long.
+    pub(crate) fn long_transaction(&self, liveness: &LivenessByBroker, wall_ms: i64) -> Option<LongTransaction> {
+        let is_long = |one: &ObservedTransactionalId| {
+            let open_ms = u64::try_from(wall_ms.saturating_sub(one.started_at_ms)).unwrap_or(0);
+            one.is_open && !one.is_ending && open_ms >= LONG_TRANSACTION_MS
+        };
+        let long = || self.transactions_with_coordinator(liveness).filter(|(_, one)| is_long(one));
+
+        let (coordinator, oldest) = long().min_by_key(|(_, one)| one.started_at_ms)?;
+        let row = oldest.to_transaction_row(coordinator, wall_ms);
+        Some(LongTransaction { id: row.id, open: row.open?, transaction_count: long().count() })
     }
 
     /// A transactional id and its transaction.

@@ -6,6 +6,7 @@ pub(super) mod coordinators;
 mod follower_fetch;
 pub mod groups;
 mod pipelines;
+mod problems;
 mod reader;
 pub mod shares;
 

@@ -8,6 +8,7 @@ use super::certain_diagnosis;
 use crate::client_errors::SERIES_GAP_MS;
 use kafkarium_base::format::{format_counted_noun, format_duration};
 use kafkarium_command::values::join_ids;
+use kafkarium_view::assessment::format_nodes;
 use kafkarium_view::{
     ClientError, ClientErrorKind, ClientErrorResource, ClientErrorSeverity, ClusterProblemDiagnosis, DiagnosisCause,
     FaultSuspect, PartitionWriteState, ViewTimeMode,
@@ -34,6 +35,7 @@ impl Diagnoser<'_> {
             ClientErrorSeverity::UsualAtStart if !has_repeated(error) => false,
             _ => self.time.at_ms < error.last_ms + RETRIABLE_LISTED_MS,
         };
+
         let listed = self.client_errors.series.iter().filter(is_listed);
         let mut errors: Vec<ClientError> =
             listed.map(|error| ClientError { has_recovered: self.has_recovered(error), ..error.clone() }).collect();
@@ -41,6 +43,7 @@ impl Diagnoser<'_> {
         errors
     }
 
+    /// Whether the client has written or read the topic since its last error.
     fn has_recovered(&self, error: &ClientError) -> bool {
         let ClientErrorResource::Topic(topic) = &error.key.resource else { return false };
         let transfer_ms = |id| self.traffic.last_transfer_ms(&error.key.client, id);
@@ -60,22 +63,20 @@ impl Diagnoser<'_> {
     /// The problems of brokers, disks and links, then those of clients.
     pub(in crate::observation) fn all_diagnoses(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found = self.cluster_diagnoses();
-        let errors = self.recent_client_errors();
-        let failing = errors.iter().filter_map(|error| match &error.key.resource {
-            ClientErrorResource::Topic(topic) => self.partitions.by_name(topic, error.partition?),
-            _ => None,
-        });
-        found.extend(failing.chain(self.partitions.worst_first()).find_map(|one| self.diagnose_min_isr(one)));
+        found.extend(self.partitions.find_below_min_isr().and_then(|partition| self.diagnose_min_isr(partition)));
         found.extend(self.diagnose_slow_client_links());
+
         let is_explained = !found.is_empty();
-        for error in errors.iter().filter(|error| self.is_problem(error)) {
+        for error in self.recent_client_errors().iter().filter(|error| self.is_problem(error)) {
             let diagnosis = self.diagnose_client_error(error);
+            // Errors with the same cause share a diagnosis.
             match found.iter_mut().find(|known| known.cause == diagnosis.cause) {
                 Some(known) => known.details.push(diagnosis.symptom),
                 None if is_explained && diagnosis.cause == DiagnosisCause::RequestsFail => {}
                 None => found.push(diagnosis),
             }
         }
+
         found.extend(self.diagnose_pause());
         found
     }
@@ -100,14 +101,19 @@ impl Diagnoser<'_> {
         if partition.write_state(self.brokers) != PartitionWriteState::NotEnoughReplicas {
             return None;
         }
-        let symptom = format!("{name} refuses writes with acks=all.");
-        let summary = format!("min.insync.replicas is {min_isr}, and its ISR has {}.", state.isr.len());
+
+        let in_sync = state.isr.len();
+        let count = self.partitions.below_min_isr_count();
+        let symptom = self.refused_writes_symptom(partition);
+        let isr = if count.total() > 1 { format!("the ISR of {name}") } else { "its ISR".to_owned() };
+        let summary = format!("min.insync.replicas is {min_isr}, and {isr} has {in_sync}.");
+
         let suspects = vec![FaultSuspect::Partition { partition: name.clone() }];
         let since_ms = partition.isr_change.map_or(partition.severity_since_ms, |change| change.at_ms);
-        let missing: Vec<_> = state.replicas.iter().copied().filter(|id| !state.isr.contains(id)).collect();
+        let missing: Vec<_> = partition.out_of_sync().into_iter().map(|id| self.brokers.name_of(id)).collect();
         let advice = format!(
-            "Producers get NOT_ENOUGH_REPLICAS until a replica is in sync again (broker {}), or the setting is lower.",
-            join_ids(&missing)
+            "Producers get NOT_ENOUGH_REPLICAS until enough replicas are in sync again, or the setting is lower. {name} lacks {}.",
+            format_nodes(&missing)
         );
         let diagnosis = certain_diagnosis(DiagnosisCause::NotEnoughReplicas, suspects, symptom, summary, since_ms);
         Some(ClusterProblemDiagnosis { details: vec![advice], ..diagnosis })
@@ -117,6 +123,7 @@ impl Diagnoser<'_> {
         let links = self.client_errors.slow_links.iter().filter(|(_, link)| self.time.at_ms < link.until_ms);
         let (_, slowest) = links.clone().max_by_key(|(_, link)| link.transit_ms)?;
         let brokers: Vec<_> = links.map(|(broker, _)| *broker).collect();
+
         let ids = join_ids(&brokers);
         let took = format_duration(slowest.transit_ms);
         let summary = format!("Link {ids} ⇄ clients takes {took} for a message.");
@@ -135,6 +142,7 @@ impl Diagnoser<'_> {
             }
             kind => (format!("{client} got {} on {location}.", kind.name()), meaning.reason.to_owned()),
         };
+
         let mut suspects = vec![FaultSuspect::Client { client: Arc::clone(client) }];
         match (meaning.cause, &error.key.resource) {
             (DiagnosisCause::RequestsFail, _) => suspects.clear(),
@@ -143,6 +151,7 @@ impl Diagnoser<'_> {
             }
             _ => {}
         }
+
         let times = format_counted_noun(usize::try_from(error.count).unwrap_or(usize::MAX), "time");
         let seconds = self.time.at_ms.saturating_sub(error.last_ms) / 1_000;
         ClusterProblemDiagnosis {

@@ -21,29 +21,35 @@ impl Diagnoser<'_> {
             self.brokers.iter().filter_map(|one| self.diagnose_broker_process(one)).collect();
         found.extend(self.diagnose_full_disks());
         found.extend(self.diagnose_io_anomalies());
-        found.extend(self.brokers.disk_losses().view(self.partitions, self.time.at_ms).map(|loss| {
-            let broker = loss.broker;
-            let name = loss.name;
-            let symptom = format!("{name} lacks records on broker {broker}.");
-            let summary = format!("Broker {broker}'s disk has lost records.");
-            let suspects = vec![FaultSuspect::Disk { broker }];
-            certain_diagnosis(DiagnosisCause::DiskDamaged, suspects, symptom, summary, self.time.at_ms)
-        }));
+        found.extend(self.diagnose_damaged_disk());
         found.extend(self.brokers.iter().filter_map(|one| self.diagnose_catch_up(one)));
         found.extend(self.diagnose_unexplained_partition(&found));
+
         found.sort_by_key(|diagnosis| diagnosis.cause);
         found
+    }
+
+    fn diagnose_damaged_disk(&self) -> Option<ClusterProblemDiagnosis> {
+        let loss = self.brokers.disk_losses().view(self.partitions, self.time.at_ms)?;
+        let broker = loss.broker;
+
+        let symptom = format!("{} lacks records on broker {broker}.", loss.name);
+        let summary = format!("Broker {broker}'s disk has lost records.");
+        let suspects = vec![FaultSuspect::Disk { broker }];
+        Some(certain_diagnosis(DiagnosisCause::DiskDamaged, suspects, symptom, summary, self.time.at_ms))
     }
 
     fn diagnose_broker_process(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
         if !known.state.is_dead() && known.state != BrokerState::Suspended {
             return None;
         }
+
         let broker = known.id;
         let since_ms = known.since_ms;
         let name = known.name();
         let effect = if known.is_controller_only { "does not vote" } else { "serves no client" };
         let symptom = self.worst_symptom_of_brokers(&[broker]).unwrap_or_else(|| format!("{name:#} {effect}."));
+
         // The error may be that of an earlier process.
         if let (Some(error), BrokerState::Crashed { .. }) = (&known.disk_error, &known.state) {
             let summary = format!("{name:#} has ended: its disk failed.");
@@ -51,6 +57,7 @@ impl Diagnoser<'_> {
             let diagnosis = certain_diagnosis(DiagnosisCause::DiskFailed, suspects, symptom, summary, since_ms);
             return Some(ClusterProblemDiagnosis { details: vec![format!("The error: {error}.")], ..diagnosis });
         }
+
         let summary = match &known.state {
             BrokerState::Silent { reason } => format!("{name:#} does not answer: {reason}."),
             BrokerState::Suspended => format!("{name:#} is suspended."),
@@ -61,6 +68,7 @@ impl Diagnoser<'_> {
         } else {
             FaultSuspect::Broker { broker }
         };
+
         let mut diagnosis = certain_diagnosis(DiagnosisCause::BrokerDown, vec![suspect], symptom, summary, since_ms);
         if self.is_attached {
             self.add_link_suspects(&mut diagnosis, known);
@@ -73,25 +81,29 @@ impl Diagnoser<'_> {
         let broker = known.id;
         let reaches_cluster = self.brokers.iter().any(|other| !other.is_controller_only && other.state.is_responsive());
         let is_fenced = self.image.brokers.get(&broker).is_none_or(|registered| registered.fenced);
+
         if known.is_controller_only {
             // Only the active controller reports it.
-            diagnosis
-                .suspects
-                .extend(self.controller.active().filter(|id| *id != broker).map(|id| FaultSuspect::link(broker, id)));
+            let active = self.controller.active().filter(|id| *id != broker);
+            diagnosis.suspects.extend(active.map(|id| FaultSuspect::link(broker, id)));
         } else if !reaches_cluster {
             // The metadata is old.
             diagnosis.suspects.push(FaultSuspect::ClientLink { broker });
         } else if self.controller.missing_since_ms().is_some() {
-            diagnosis
-                .suspects
-                .extend((!self.brokers.refusing().contains(&broker)).then_some(FaultSuspect::ClientLink { broker }));
-            diagnosis.details.extend(
-                (!is_fenced).then(|| "The metadata still lists it, because no controller can fence it.".to_owned()),
-            );
+            // A refused connection shows that the link works.
+            if !self.brokers.refusing().contains(&broker) {
+                diagnosis.suspects.push(FaultSuspect::ClientLink { broker });
+            }
+            if !is_fenced {
+                diagnosis.details.push("The metadata still lists it, because no controller can fence it.".to_owned());
+            }
         } else if is_fenced {
+            // The controller does not hear from it either, so the diagnosis stays certain.
             return;
         } else {
             diagnosis.suspects.push(FaultSuspect::ClientLink { broker });
+
+            // By now the controller would have fenced a broker that is down.
             if self.time.at_ms > known.since_ms + self.setup.cluster.broker_session_timeout_ms {
                 diagnosis.cause = DiagnosisCause::BrokerUnreachable;
                 diagnosis.symptom = format!("Broker {broker} does not answer this client.");
@@ -99,6 +111,7 @@ impl Diagnoser<'_> {
                 diagnosis.details.push(error);
             }
         }
+
         diagnosis.is_certain = false;
     }
 
@@ -109,6 +122,7 @@ impl Diagnoser<'_> {
             [broker] => format!("Broker {broker}'s disk is full."),
             _ => format!("The disk of brokers {} is full.", join_ids(&brokers)),
         };
+
         let suspects = brokers.into_iter().map(|broker| FaultSuspect::Disk { broker }).collect();
         let symptom = "Producers get KAFKA_STORAGE_ERROR.".to_owned();
         let diagnosis = certain_diagnosis(DiagnosisCause::DiskFull, suspects, symptom, summary, self.time.at_ms);
@@ -118,9 +132,11 @@ impl Diagnoser<'_> {
 
     fn diagnose_catch_up(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
         let broker = known.id;
-        let symptom = self.partition_symptom(
-            known.is_back.then(|| self.partitions.find_to_catch_up(broker, self.io, self.is_attached))??,
-        );
+        if !known.is_back {
+            return None;
+        }
+        let symptom = self.partition_symptom(self.partitions.find_to_catch_up(broker, self.io, self.is_attached)?);
+
         let fetches = if self.is_attached { "has to fetch" } else { "fetches" };
         let summary = format!("Broker {broker} is back, and {fetches} what it missed.");
         let suspects = vec![FaultSuspect::Broker { broker }];
@@ -130,13 +146,15 @@ impl Diagnoser<'_> {
     /// The anomalies with a recent symptom. All links with the same kind of anomaly are one diagnosis.
     pub(super) fn diagnose_io_anomalies(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found = Vec::new();
-        let mut links: BTreeMap<DiagnosisCause, Vec<(BrokerId, BrokerId, &DiskOrNetworkAnomaly)>> = BTreeMap::new();
+        let mut links: BTreeMap<DiagnosisCause, Vec<FaultyLink<'_>>> = BTreeMap::new();
+
         for (device, anomaly) in self.io.anomalies() {
             let is_recent = |(at_ms, _): &&(u64, String)| self.time.at_ms < at_ms + SYMPTOM_RETENTION_MS;
             let Some((_, symptom)) = anomaly.symptom.as_ref().filter(is_recent) else { continue };
             let mut add = |cause, suspect, summary| {
                 found.push(certain_diagnosis(cause, vec![suspect], symptom.clone(), summary, anomaly.since_ms));
             };
+
             match (*device, anomaly.kind) {
                 (MonitoredDiskOrLink::Disk(broker), DiskOrNetworkAnomalyKind::Slow(took_ms)) => {
                     let summary = format!(
@@ -157,10 +175,11 @@ impl Diagnoser<'_> {
                         DiskOrNetworkAnomalyKind::Loss(_) => DiagnosisCause::LinkLosesMessages,
                         DiskOrNetworkAnomalyKind::Slow(_) => DiagnosisCause::SlowLink,
                     };
-                    links.entry(cause).or_default().push((from, to, anomaly));
+                    links.entry(cause).or_default().push(FaultyLink { from, to, anomaly });
                 }
             }
         }
+
         found.extend(links.iter().map(|(cause, links)| diagnose_links(*cause, links)));
         found
     }
@@ -171,6 +190,7 @@ impl Diagnoser<'_> {
         if self.is_attached && self.controller.missing_since_ms().is_some() {
             return None;
         }
+
         let is_explained = |partition: &ObservedPartition| {
             let blocking = partition.blocking_broker(partition.counted.severity, self.liveness);
             let is_down = |id: &BrokerId| !matches!(liveness_of(self.liveness, *id), BrokerAvailability::Up { .. });
@@ -178,18 +198,21 @@ impl Diagnoser<'_> {
                 || found.iter().any(|one| blocking.is_none_or(|broker| one.involves_broker(broker)))
         };
         let partition = self.partitions.worst_first().find(|partition| !is_explained(partition))?;
+
         let state = &partition.state;
         let symptom = self.partition_symptom(partition);
-        let out_of_sync: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| !state.isr.contains(id)).collect();
+        let out_of_sync = partition.out_of_sync();
         let behind = match partition.counted.severity {
             PartitionSeverity::Stalled if out_of_sync.is_empty() => partition.isr_members_behind(),
             PartitionSeverity::Stalled => [out_of_sync, partition.isr_members_behind()].concat(),
             _ => out_of_sync,
         };
+
         // If every replica has the records, one of them cannot persist them or report that. If no follower has them, the leader
         // may be the one that is cut off.
         let is_undecided = behind.is_empty() || behind.len() + 1 >= state.replicas.len();
         let brokers = if is_undecided { &state.replicas } else { &behind };
+
         let mut suspects: BTreeSet<FaultSuspect> =
             brokers.iter().map(|broker| FaultSuspect::Broker { broker: *broker }).collect();
         for broker in brokers {
@@ -201,6 +224,7 @@ impl Diagnoser<'_> {
                 .chain(self.controller.active());
             suspects.extend(peers.filter(|peer| peer != broker).map(|peer| FaultSuspect::link(*broker, peer)));
         }
+
         let summary = match self.is_attached {
             true => "Kafka does not report disks and links to clients.",
             false => "No disk or link is measurably slow.",
@@ -219,35 +243,49 @@ impl Diagnoser<'_> {
     }
 }
 
-/// One diagnosis for directions of links with the same kind of anomaly.
-fn diagnose_links(
-    cause: DiagnosisCause,
-    links: &[(BrokerId, BrokerId, &DiskOrNetworkAnomaly)],
-) -> ClusterProblemDiagnosis {
-    let pairs: BTreeSet<[BrokerId; 2]> = links.iter().map(|(from, to, _)| [*from.min(to), *from.max(to)]).collect();
-    let (from, to, first) = links[0];
-    let shared_end = [from, to].into_iter().find(|end| pairs.iter().all(|pair| pair.contains(end)));
-    let subject = match (links.len(), pairs.len(), shared_end) {
-        (1, ..) => format!("Link {from} → {to}"),
-        (_, 1, _) => format!("Link {} ⇄ {}", from.min(to), from.max(to)),
-        (.., Some(end)) => {
-            let others: Vec<BrokerId> = pairs.iter().flatten().copied().filter(|other| *other != end).collect();
-            format!("Link {end} ⇄ {}", join_ids(&others))
-        }
-        (_, count, None) => format!("Each of {count} links"),
-    };
-    let effect = |kind| match kind {
+/// One direction of a link with an anomaly.
+struct FaultyLink<'a> {
+    from: BrokerId,
+    to: BrokerId,
+    anomaly: &'a DiskOrNetworkAnomaly,
+}
+
+/// `delivers nothing`.
+fn describe_link_anomaly(kind: DiskOrNetworkAnomalyKind) -> String {
+    match kind {
         DiskOrNetworkAnomalyKind::Silent => "delivers nothing".to_owned(),
         DiskOrNetworkAnomalyKind::Loss(_) => "loses messages".to_owned(),
         DiskOrNetworkAnomalyKind::Slow(took_ms) => format!("takes {} for a message", format_duration(took_ms)),
+    }
+}
+
+/// One diagnosis for directions of links with the same kind of anomaly. There is at least one.
+fn diagnose_links(cause: DiagnosisCause, links: &[FaultyLink<'_>]) -> ClusterProblemDiagnosis {
+    let pairs: BTreeSet<[BrokerId; 2]> =
+        links.iter().map(|link| [link.from.min(link.to), link.from.max(link.to)]).collect();
+    let FaultyLink { from, to, anomaly: first } = links[0];
+    let shared_end = [from, to].into_iter().find(|end| pairs.iter().all(|pair| pair.contains(end)));
+
+    let subject = match shared_end {
+        _ if links.len() == 1 => format!("Link {from} → {to}"),
+        _ if pairs.len() == 1 => format!("Link {} ⇄ {}", from.min(to), from.max(to)),
+        Some(end) => {
+            let others: Vec<BrokerId> = pairs.iter().flatten().copied().filter(|other| *other != end).collect();
+            format!("Link {end} ⇄ {}", join_ids(&others))
+        }
+        None => format!("Each of {} links", pairs.len()),
     };
-    let detail = |(from, to, anomaly): &(BrokerId, BrokerId, &DiskOrNetworkAnomaly)| match anomaly.kind {
+    let summary = format!("{subject} {}.", describe_link_anomaly(first.kind));
+
+    let detail = |FaultyLink { from, to, anomaly }: &FaultyLink<'_>| match anomaly.kind {
         DiskOrNetworkAnomalyKind::Loss(count) => Some(format!("{count} messages from {from} have not reached {to}.")),
-        kind => (shared_end.is_none()).then(|| format!("Link {from} → {to} {}.", effect(kind))),
+        // Without a shared end, the summary does not name the links.
+        kind => shared_end.is_none().then(|| format!("Link {from} → {to} {}.", describe_link_anomaly(kind))),
     };
+    let details = links.iter().filter_map(detail).collect();
+
     let symptom = first.symptom.as_ref().map(|(_, symptom)| symptom.clone()).unwrap_or_default();
     let suspects = pairs.iter().map(|brokers| FaultSuspect::Link { brokers: *brokers }).collect();
-    let since_ms = links.iter().map(|(.., anomaly)| anomaly.since_ms).min().unwrap_or(first.since_ms);
-    let diagnosis = certain_diagnosis(cause, suspects, symptom, format!("{subject} {}.", effect(first.kind)), since_ms);
-    ClusterProblemDiagnosis { details: links.iter().filter_map(detail).collect(), ..diagnosis }
+    let since_ms = links.iter().map(|link| link.anomaly.since_ms).min().unwrap_or(first.since_ms);
+    ClusterProblemDiagnosis { details, ..certain_diagnosis(cause, suspects, symptom, summary, since_ms) }
 }

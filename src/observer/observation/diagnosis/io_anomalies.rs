@@ -62,6 +62,31 @@ pub(crate) struct DiskOrNetworkAnomaly {
     pub(crate) symptom: Option<(u64, String)>,
 }
 
+/// An anomaly in one report.
+#[derive(Debug, Clone, Copy)]
+struct MeasuredAnomaly {
+    kind: DiskOrNetworkAnomalyKind,
+    since_ms: u64,
+}
+
+/// A write, or the transit of a message. The longer one is the greater.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct TimedOperation {
+    took_ms: u64,
+    started_ms: u64,
+}
+
+impl TimedOperation {
+    fn between(started_ms: u64, ended_ms: u64) -> TimedOperation {
+        TimedOperation { took_ms: ended_ms.saturating_sub(started_ms), started_ms }
+    }
+
+    fn slowness(self) -> Option<MeasuredAnomaly> {
+        let kind = DiskOrNetworkAnomalyKind::Slow(self.took_ms);
+        (self.took_ms >= SLOW_MS).then_some(MeasuredAnomaly { kind, since_ms: self.started_ms })
+    }
+}
+
 /// The last measurements of a running broker.
 #[derive(Debug, Clone)]
 struct BrokerIoReport {
@@ -113,6 +138,7 @@ impl BrokerIoAnomalyDetector {
         let before = self.reports.remove(&id);
         let running_since_ms = before.as_ref().map_or(now_ms, |before| before.running_since_ms);
         self.set_anomaly(MonitoredDiskOrLink::Disk(id), detect_disk_anomaly(metrics, running_since_ms, now_ms));
+
         let mut judged = Vec::with_capacity(self.reports.len());
         for (from, sender) in &self.reports {
             let valid_since_ms = running_since_ms.max(sender.running_since_ms);
@@ -124,6 +150,7 @@ impl BrokerIoAnomalyDetector {
                 progress.detect_anomaly(is_used.then_some(sent_ms), metrics.received.get(from), valid_since_ms, now_ms);
             judged.push((MonitoredDiskOrLink::Link(*from, id), anomaly));
         }
+
         judged.into_iter().for_each(|(device, anomaly)| self.set_anomaly(device, anomaly));
         self.reports.insert(id, BrokerIoReport { running_since_ms, metrics: metrics.clone() });
     }
@@ -131,7 +158,8 @@ impl BrokerIoAnomalyDetector {
     /// Judges the network between clients and a broker by the oldest frame that has not arrived.
     pub(crate) fn judge_client_link(&mut self, broker: BrokerId, undelivered_since_ms: Option<u64>, now_ms: u64) {
         let silent_since_ms = undelivered_since_ms.filter(|since_ms| now_ms >= since_ms + CLIENT_FRAME_TIMEOUT_MS);
-        let anomaly = silent_since_ms.map(|since_ms| (DiskOrNetworkAnomalyKind::Silent, since_ms));
+        let anomaly =
+            silent_since_ms.map(|since_ms| MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms });
         self.set_anomaly(MonitoredDiskOrLink::ClientLink(broker), anomaly);
     }
 
@@ -147,11 +175,13 @@ impl BrokerIoAnomalyDetector {
     }
 
     /// Sets the anomaly of a device with its start, or ends it.
-    fn set_anomaly(&mut self, device: MonitoredDiskOrLink, anomaly: Option<(DiskOrNetworkAnomalyKind, u64)>) {
+    fn set_anomaly(&mut self, device: MonitoredDiskOrLink, anomaly: Option<MeasuredAnomaly>) {
         match anomaly {
-            Some((kind, since_ms)) => {
-                self.anomalies.entry(device).or_insert(DiskOrNetworkAnomaly { kind, since_ms, symptom: None }).kind =
-                    kind;
+            Some(MeasuredAnomaly { kind, since_ms }) => {
+                // An anomaly that continues keeps its start and its symptom.
+                let known =
+                    self.anomalies.entry(device).or_insert(DiskOrNetworkAnomaly { kind, since_ms, symptom: None });
+                known.kind = kind;
             }
             None => _ = self.anomalies.remove(&device),
         }
@@ -172,21 +202,15 @@ impl BrokerIoAnomalyDetector {
     }
 }
 
-fn detect_disk_anomaly(
-    metrics: &BrokerIoMetrics,
-    valid_since_ms: u64,
-    now_ms: u64,
-) -> Option<(DiskOrNetworkAnomalyKind, u64)> {
+fn detect_disk_anomaly(metrics: &BrokerIoMetrics, valid_since_ms: u64, now_ms: u64) -> Option<MeasuredAnomaly> {
     let pending = metrics.oldest_pending_write_ms.map(|started_ms| (started_ms, now_ms));
     let last = metrics.last_write_ms.filter(|(_, ended_ms)| now_ms < ended_ms + CURRENT_MS);
     let writes = pending.into_iter().chain(last).filter(|(started_ms, _)| *started_ms >= valid_since_ms);
-    let (took_ms, started_ms) =
-        writes.map(|(started_ms, ended_ms)| (ended_ms.saturating_sub(started_ms), started_ms)).max()?;
-    (took_ms >= SLOW_MS).then_some((DiskOrNetworkAnomalyKind::Slow(took_ms), started_ms))
+    writes.map(|(started_ms, ended_ms)| TimedOperation::between(started_ms, ended_ms)).max()?.slowness()
 }
 
-/// The longest transit time that describes the present, and its start, in milliseconds.
-fn slowest_transit(received: &PeerMessageArrivalMetrics, valid_since_ms: u64, now_ms: u64) -> Option<(u64, u64)> {
+/// The longest transit that describes the present.
+fn slowest_transit(received: &PeerMessageArrivalMetrics, valid_since_ms: u64, now_ms: u64) -> Option<TimedOperation> {
     let newest = (received.newest.sent_at_ms, received.arrived_at_ms);
     let newest = Some(newest).filter(|(_, arrived_ms)| now_ms < arrived_ms + CURRENT_MS);
 
@@ -196,34 +220,38 @@ fn slowest_transit(received: &PeerMessageArrivalMetrics, valid_since_ms: u64, no
     });
 
     let transits = newest.into_iter().chain(fetch_response);
-    transits.map(|(sent_ms, arrived_ms)| (arrived_ms.saturating_sub(sent_ms), sent_ms)).max()
+    transits.map(|(sent_ms, arrived_ms)| TimedOperation::between(sent_ms, arrived_ms)).max()
 }
 
 impl ObservedLinkDeliveryState {
-    /// Compares the sender's last message with what the receiver has. Returns the anomaly and its start.
+    /// Compares the sender's last message with what the receiver has.
     fn detect_anomaly(
         &mut self,
         sent_ms: Option<u64>,
         received: Option<&PeerMessageArrivalMetrics>,
         valid_since_ms: u64,
         now_ms: u64,
-    ) -> Option<(DiskOrNetworkAnomalyKind, u64)> {
+    ) -> Option<MeasuredAnomaly> {
         let is_undelivered = |sent_ms: &u64| received.is_none_or(|received| received.newest.sent_at_ms < *sent_ms);
         let oldest_ms = sent_ms.and(self.undelivered_since_ms).filter(is_undelivered);
         self.undelivered_since_ms = oldest_ms.or(sent_ms.filter(is_undelivered));
+
         let received = received.filter(|received| received.newest.sent_at_ms >= valid_since_ms);
         let lost = received.map_or(0, |received| self.count_recent_losses(received, now_ms));
-        let (transit_ms, transit_start_ms) =
+        let transit =
             received.and_then(|received| slowest_transit(received, valid_since_ms, now_ms)).unwrap_or_default();
+
         // On a slow link, messages are in flight for as long as the last one took.
-        let overdue_ms = self.undelivered_since_ms.filter(|sent_ms| now_ms >= sent_ms + SILENT_MS + 2 * transit_ms);
+        let overdue_ms =
+            self.undelivered_since_ms.filter(|sent_ms| now_ms >= sent_ms + SILENT_MS + 2 * transit.took_ms);
         match overdue_ms {
             Some(sent_ms) if lost < LOST_MIN || now_ms >= sent_ms + CURRENT_MS => {
-                Some((DiskOrNetworkAnomalyKind::Silent, sent_ms))
+                Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms: sent_ms })
             }
-            _ if lost >= LOST_MIN => Some((DiskOrNetworkAnomalyKind::Loss(lost), self.last_loss_ms)),
-            _ if transit_ms >= SLOW_MS => Some((DiskOrNetworkAnomalyKind::Slow(transit_ms), transit_start_ms)),
-            _ => None,
+            _ if lost >= LOST_MIN => {
+                Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Loss(lost), since_ms: self.last_loss_ms })
+            }
+            _ => transit.slowness(),
         }
     }
 
@@ -231,17 +259,18 @@ impl ObservedLinkDeliveryState {
     fn count_recent_losses(&mut self, received: &PeerMessageArrivalMetrics, now_ms: u64) -> u64 {
         let missing = received.missing;
         // A loss shows only with the next message. After a long pause, it may be as old as the pause.
-        if received.newest.sent_at_ms
-            > std::mem::replace(&mut self.last_sent_ms, received.newest.sent_at_ms) + CURRENT_MS
-        {
+        let previous_sent_ms = std::mem::replace(&mut self.last_sent_ms, received.newest.sent_at_ms);
+        if received.newest.sent_at_ms > previous_sent_ms + CURRENT_MS {
             self.missing = None;
         }
+
         let (mut before, known) = self.missing.unwrap_or((missing, missing));
         if missing > known {
             self.last_loss_ms = now_ms;
         } else if now_ms >= self.last_loss_ms + CURRENT_MS {
             before = missing;
         }
+
         self.missing = Some((before, missing));
         missing.saturating_sub(before)
     }

@@ -18,14 +18,29 @@ use std::sync::Arc;
 
 /// A member fetches at the end of a topic if its last record is younger than this, in milliseconds.
 const FETCH_DELAY_MAX_MS: u64 = 2_000;
-/// How many groups are diagnosed to find the one for the headline.
-const CANDIDATES_MAX: usize = 4;
+/// How many groups are diagnosed for a view.
+const CANDIDATES_MAX: usize = 8;
 
 /// A hot partition gets this many times the records of the average other one.
 const HOT_FACTOR: u64 = 3;
 
-/// The cause of a lag: its kind, its suspects, and a sentence.
-type LagCause = (DiagnosisCause, Vec<FaultSuspect>, String);
+/// The cause of a lag.
+struct LagCause {
+    cause: DiagnosisCause,
+    suspects: Vec<FaultSuspect>,
+    summary: String,
+}
+
+impl LagCause {
+    fn new(cause: DiagnosisCause, suspect: FaultSuspect, summary: String) -> LagCause {
+        LagCause { cause, suspects: vec![suspect], summary }
+    }
+
+    /// A certain diagnosis, still without its symptom and its time.
+    fn into_diagnosis(self) -> ClusterProblemDiagnosis {
+        certain_diagnosis(self.cause, self.suspects, String::new(), self.summary, 0)
+    }
+}
 
 /// A group that falls behind.
 struct LaggingGroup {
@@ -60,28 +75,27 @@ fn format_number(value: u64) -> String {
 }
 
 impl Diagnoser<'_> {
-    /// The selected group if it falls behind, else the worst one that does and is not idle.
-    pub(in crate::observation) fn lagging_group_for(
-        &self,
-        view: Option<&GroupsScreenData>,
-    ) -> Option<GroupLagDiagnosis> {
-        let selected = view.and_then(|view| self.diagnose_lag(&view.detail.as_ref()?.name));
-        selected.or_else(|| {
-            let names = self.groups.lagging_group_names(CANDIDATES_MAX, false, self.time.at_ms);
-            names
-                .iter()
-                .filter(|name| !self.groups.is_idle(name, self.time.at_ms))
-                .find_map(|name| self.diagnose_lag(name))
-        })
+    /// The worst groups that fall behind and are not idle, then the selected group if it falls behind too.
+    pub(in crate::observation) fn lagging_groups(&self, view: Option<&GroupsScreenData>) -> Vec<GroupLagDiagnosis> {
+        let mut names = self.groups.lagging_group_names(CANDIDATES_MAX, false, self.time.at_ms);
+        names.retain(|name| !self.groups.is_idle(name, self.time.at_ms));
+
+        let selected = view.and_then(|view| view.detail.as_ref()).map(|detail| Arc::clone(&detail.name));
+        let selected = selected.filter(|name| !names.contains(name));
+        names.iter().chain(&selected).filter_map(|name| self.diagnose_lag(name)).collect()
     }
 
-    /// The `count` worst groups, the first ones with the cause of a growing lag. `known` is a diagnosis of this moment.
-    pub(in crate::observation) fn group_summaries(
-        &self,
-        count: usize,
-        known: Option<&GroupLagDiagnosis>,
-    ) -> GroupSummaries {
+    /// At most `limit` groups that fall behind, with idle ones, and with those whose lag is in partitions without a leader.
+    pub(in crate::observation) fn all_lagging_groups(&self, limit: usize) -> Vec<GroupLagDiagnosis> {
+        let has_leaderless = self.partitions.health_counts().no_leader > 0;
+        let names = self.groups.lagging_group_names(limit, has_leaderless, self.time.at_ms);
+        names.iter().filter_map(|name| self.diagnose_lag(name)).collect()
+    }
+
+    /// The `count` worst groups, the first ones with the cause of a growing lag. `known` has diagnoses of this moment.
+    pub(in crate::observation) fn group_summaries(&self, count: usize, known: &[GroupLagDiagnosis]) -> GroupSummaries {
         let mut groups = self.groups.summaries(count, self.time.at_ms, &self.clients.group_lookups());
+
         // Between two rare commits, the fetches show better how far a group is.
         for group in groups.rows.iter_mut().filter(|group| group.behind_ms > Some(COMMIT_DELAY_MS)) {
             if matches!(group.trend, GroupLagTrend::KeepsUp | GroupLagTrend::AwaitsCommit)
@@ -90,8 +104,9 @@ impl Diagnoser<'_> {
                 group.behind_ms = Some(FETCH_DELAY_MAX_MS);
             }
         }
+
         for group in groups.rows.iter_mut().filter(|group| group.trend == GroupLagTrend::Grows).take(CANDIDATES_MAX) {
-            let known = known.filter(|known| known.group == group.row.name).cloned();
+            let known = known.iter().find(|known| known.group == group.row.name).cloned();
             let diagnosis = known.or_else(|| self.diagnose_lag(&group.row.name)).map(|lagging| lagging.diagnosis);
             group.cause = diagnosis.filter(|diagnosis| diagnosis.is_certain).map(|diagnosis| diagnosis.cause);
         }
@@ -105,29 +120,20 @@ impl Diagnoser<'_> {
         if !is_growing && deleted == 0 && self.partitions.health_counts().no_leader == 0 {
             return None;
         }
-        let mut partitions = self.groups.lag_trends(name);
-        partitions.sort_by_key(|trend| (!trend.is_behind(), std::cmp::Reverse(trend.lag)));
-        let behind_count = partitions.iter().filter(|trend| trend.is_behind()).count().max(1).min(partitions.len());
-        let group =
-            LaggingGroup { detail: self.groups.detail(name, &self.clients.group_lookups())?, partitions, behind_count };
+
+        let group = self.lagging_group(name)?;
         let lag: u64 = group.partitions.iter().map(|trend| trend.lag).sum();
-        let behind_ms = group.partitions.iter().map(|trend| trend.behind_ms).collect::<Option<Vec<u64>>>();
-        let behind_ms = behind_ms.and_then(|all| all.into_iter().max());
+        // The age is known only if that of every partition is.
+        let ages_ms: Option<Vec<u64>> = group.partitions.iter().map(|trend| trend.behind_ms).collect();
+        let behind_ms = ages_ms.and_then(|all| all.into_iter().max());
+
         let mut diagnosis = match self.leaderless_cause(&group) {
-            Some((cause, suspects, summary)) => certain_diagnosis(cause, suspects, String::new(), summary, 0),
-            None if deleted > 0 => {
-                let summary = format!("Retention has deleted {} of its unread records.", format_number(deleted));
-                let cause = DiagnosisCause::RecordsDeleted;
-                let lag_cause = is_growing.then(|| self.diagnose_growing_lag(&group).summary);
-                let details = lag_cause.into_iter().chain(advice(&group, cause)).collect();
-                ClusterProblemDiagnosis {
-                    details,
-                    ..certain_diagnosis(cause, vec![group.group_suspect()], String::new(), summary, 0)
-                }
-            }
+            Some(cause) => cause.into_diagnosis(),
+            None if deleted > 0 => self.diagnose_deleted_records(&group, deleted, is_growing),
             None if is_growing && lag > 0 => self.diagnose_growing_lag(&group),
             None => return None,
         };
+
         let records = format_number(lag);
         let grows = if is_growing { ", and its lag grows" } else { "" };
         diagnosis.symptom = match behind_ms.filter(|ms| *ms > 0) {
@@ -143,6 +149,30 @@ impl Diagnoser<'_> {
         Some(GroupLagDiagnosis { group: Arc::clone(&group.detail.name), lag, behind_ms, diagnosis })
     }
 
+    fn lagging_group(&self, name: &str) -> Option<LaggingGroup> {
+        let detail = self.groups.detail(name, &self.clients.group_lookups())?;
+        let mut partitions = self.groups.lag_trends(name);
+        partitions.sort_by_key(|trend| (!trend.is_behind(), std::cmp::Reverse(trend.lag)));
+
+        // If none is behind by the commit interval, the one with the largest lag counts.
+        let behind_count = partitions.iter().filter(|trend| trend.is_behind()).count().max(1).min(partitions.len());
+        Some(LaggingGroup { detail, partitions, behind_count })
+    }
+
+    fn diagnose_deleted_records(
+        &self,
+        group: &LaggingGroup,
+        deleted: u64,
+        is_growing: bool,
+    ) -> ClusterProblemDiagnosis {
+        let cause = DiagnosisCause::RecordsDeleted;
+        let summary = format!("Retention has deleted {} of its unread records.", format_number(deleted));
+
+        let cause_of_lag = is_growing.then(|| self.diagnose_growing_lag(group).summary);
+        let details = cause_of_lag.into_iter().chain(advice(group, cause)).collect();
+        ClusterProblemDiagnosis { details, ..LagCause::new(cause, group.group_suspect(), summary).into_diagnosis() }
+    }
+
     fn diagnose_growing_lag(&self, group: &LaggingGroup) -> ClusterProblemDiagnosis {
         let known = self
             .client_link_cause(group)
@@ -151,9 +181,10 @@ impl Diagnoser<'_> {
             .or_else(|| self.quota_cause(group))
             .or_else(|| self.open_transaction_cause(group));
         let is_inferred = known.is_none();
-        let (cause, suspects, summary) =
-            known.or_else(|| hot_partition_cause(group)).unwrap_or_else(|| slow_consumer_cause(group));
-        let mut diagnosis = certain_diagnosis(cause, suspects, String::new(), summary, 0);
+        let found = known.or_else(|| hot_partition_cause(group)).unwrap_or_else(|| slow_consumer_cause(group));
+        let cause = found.cause;
+        let mut diagnosis = found.into_diagnosis();
+
         let alternatives = match cause {
             DiagnosisCause::OpenTransaction if self.is_attached => group.suspect_consumers(),
             _ if is_inferred => self.unexcluded_lag_suspects(group, cause),
@@ -161,6 +192,7 @@ impl Diagnoser<'_> {
         };
         diagnosis.is_certain = alternatives.is_empty();
         diagnosis.suspects.extend(alternatives);
+
         diagnosis.details.extend(advice(group, cause));
         if cause == DiagnosisCause::StuckConsumer
             && group.behind_count == group.partitions.len()
@@ -201,9 +233,14 @@ impl Diagnoser<'_> {
             let since_ms = partition.filter(|_| self.leader_of(trend).is_none()).map(|one| one.severity_since_ms);
             trend.lag > 0 && since_ms.is_some_and(|since_ms| self.time.at_ms >= since_ms + COMMIT_DELAY_MS)
         };
-        let partition = group.partitions.iter().find(is_leaderless)?.name.clone();
-        let summary = format!("{partition} has no leader, so it cannot be read.");
-        Some((DiagnosisCause::NoLeader, vec![FaultSuspect::Partition { partition }], summary))
+        let mut leaderless = group.partitions.iter().filter(is_leaderless);
+        let partition = leaderless.next()?.name.clone();
+
+        let summary = match leaderless.count() {
+            0 => format!("{partition} has no leader, so it cannot be read."),
+            others => format!("{} of its partitions have no leader, so they cannot be read.", others + 1),
+        };
+        Some(LagCause::new(DiagnosisCause::NoLeader, FaultSuspect::Partition { partition }, summary))
     }
 
     /// A coordinator or leader that clients reach slowly, or not at all.
@@ -212,8 +249,16 @@ impl Diagnoser<'_> {
         let needed: Vec<BrokerId> = leaders.chain([group.detail.coordinator]).collect();
         let down = self.diagnose_io_anomalies().into_iter().filter(|one| one.cause == DiagnosisCause::ClientLinkDown);
         let mut found = down.chain(self.diagnose_slow_client_links());
-        let link = found.find(|one| needed.iter().any(|id| one.involves_broker(*id)))?;
-        Some((link.cause, link.suspects, link.summary))
+
+        // A group without members reads nothing over any link. The link is its cause only if it has made them leave.
+        let has_removed_members = |link: &ClusterProblemDiagnosis| {
+            link.involves_broker(group.detail.coordinator) && link.since_ms <= group.detail.since_ms
+        };
+        let link = match no_member_cause(group) {
+            Some(_) => found.find(has_removed_members)?,
+            None => found.find(|one| needed.iter().any(|id| one.involves_broker(*id)))?,
+        };
+        Some(LagCause { cause: link.cause, suspects: link.suspects, summary: link.summary })
     }
 
     fn rebalance_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
@@ -222,11 +267,12 @@ impl Diagnoser<'_> {
         let recent = detail.rebalances.iter().take_while(|one| now_ms < one.at_ms + REBALANCES_WINDOW_MS);
         let count = recent.filter(|one| one.generation.is_some()).count();
         let lasts_ms = now_ms.saturating_sub(detail.stable_until_ms.unwrap_or(detail.since_ms)) / 1_000 * 1_000;
+
         let summary = match detail.state {
             GroupState::NoCoordinator => {
                 let broker = detail.coordinator;
                 let summary = "It has no coordinator, so it cannot commit.".to_owned();
-                return Some((DiagnosisCause::BrokerDown, vec![FaultSuspect::Broker { broker }], summary));
+                return Some(LagCause::new(DiagnosisCause::BrokerDown, FaultSuspect::Broker { broker }, summary));
             }
             GroupState::Empty if now_ms >= detail.since_ms + COMMIT_DELAY_MS => return None,
             _ if count >= REBALANCES_MIN => {
@@ -236,7 +282,7 @@ impl Diagnoser<'_> {
             _ if lasts_ms >= COMMIT_DELAY_MS => format!("It has rebalanced for {}.", format_duration(lasts_ms)),
             _ => return None,
         };
-        Some((DiagnosisCause::Rebalances, vec![group.group_suspect()], summary))
+        Some(LagCause::new(DiagnosisCause::Rebalances, group.group_suspect(), summary))
     }
 
     fn quota_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
@@ -245,7 +291,7 @@ impl Diagnoser<'_> {
             members.map(|one| (self.traffic.max_throttle_ms(&one.client, &one.host), &one.client)).max()?;
         let summary = format!("A quota makes {client} wait up to {} after a request.", format_duration(wait_ms));
         let suspect = FaultSuspect::Quota { group: Arc::clone(&group.detail.name) };
-        (wait_ms > 0).then_some((DiagnosisCause::Quota, vec![suspect], summary))
+        (wait_ms > 0).then(|| LagCause::new(DiagnosisCause::Quota, suspect, summary))
     }
 
     /// A transaction at whose first record the group's commits stop. An attached cluster does not report that offset: there
@@ -262,10 +308,11 @@ impl Diagnoser<'_> {
                 let first = self.partitions.by_name(&trend.name.topic, trend.name.partition)?.open_transaction_offset?;
                 (0..=MARKERS_MAX).contains(&(first - trend.position))
             };
+
             let open = format_duration(open_ms / 1_000 * 1_000);
             let summary = format!("Transaction {id} has been open in {} for {open}.", trend.name);
             let suspect = FaultSuspect::Transaction { transactional_id: id };
-            waits.then_some((DiagnosisCause::OpenTransaction, vec![suspect], summary))
+            waits.then(|| LagCause::new(DiagnosisCause::OpenTransaction, suspect, summary))
         })
     }
 
@@ -275,6 +322,7 @@ impl Diagnoser<'_> {
         if self.is_attached && !self.is_without_quotas {
             alternatives.push(FaultSuspect::Quota { group: Arc::clone(&group.detail.name) });
         }
+
         // The group keeps up with every other leader.
         let leaders: BTreeSet<_> =
             group.partitions_falling_behind().iter().map(|trend| self.leader_of(trend)).collect();
@@ -294,21 +342,24 @@ impl Diagnoser<'_> {
 fn no_member_cause(group: &LaggingGroup) -> Option<LagCause> {
     let is_idle = group.partitions.iter().all(|trend| !trend.is_advancing);
     let has_none = group.detail.state == GroupState::Empty && (is_idle || !group.detail.rebalances.is_empty());
-    has_none.then(|| (DiagnosisCause::NoMember, vec![group.group_suspect()], "It has no member.".to_owned()))
+    has_none.then(|| LagCause::new(DiagnosisCause::NoMember, group.group_suspect(), "It has no member.".to_owned()))
 }
 
 /// The only partition that falls behind, if it gets far more records than the others of its topic.
 fn hot_partition_cause(group: &LaggingGroup) -> Option<LagCause> {
     let (hot, others) = group.partitions.split_first().filter(|(hot, _)| hot.is_advancing)?;
     let others: Vec<_> = others.iter().filter(|other| other.name.topic == hot.name.topic).collect();
-    let (written, lag) = others.iter().fold((0, 0), |sum, other| (sum.0 + other.written_per_min, sum.1 + other.lag));
+    let written: u64 = others.iter().map(|other| other.written_per_min).sum();
+    let lag: u64 = others.iter().map(|other| other.lag).sum();
     let average = written.checked_div(others.len() as u64)?;
+
     let rate = format_number(hot.written_per_min / 60);
     let usual = format_number(average / 60);
     let summary = format!("{} is hot: it gets {rate} records/s, the others {usual}.", hot.name);
     let is_hot = hot.written_per_min > average * HOT_FACTOR && hot.lag > lag * HOT_FACTOR;
-    is_hot
-        .then(|| (DiagnosisCause::HotPartition, vec![FaultSuspect::Partition { partition: hot.name.clone() }], summary))
+    is_hot.then(|| {
+        LagCause::new(DiagnosisCause::HotPartition, FaultSuspect::Partition { partition: hot.name.clone() }, summary)
+    })
 }
 
 fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
@@ -317,25 +368,27 @@ fn slow_consumer_cause(group: &LaggingGroup) -> LagCause {
         [FaultSuspect::Client { client }] => format!("Its member {client}"),
         _ => "It".to_owned(),
     };
+
+    // The rates are those of all partitions that the slow members read, or of all if the members are not known.
     let is_reader = |owns: &[_]| group.partitions_falling_behind().iter().any(|trend| owns.contains(&trend.name));
     let members: Vec<_> = group.detail.members.iter().filter(|member| is_reader(&member.owns)).collect();
     let is_read =
         |trend: &&PartitionLagTrend| members.is_empty() || members.iter().any(|one| one.owns.contains(&trend.name));
     let read = || group.partitions.iter().filter(is_read);
+
     if let stuck @ [worst, ..] = group.partitions_falling_behind()
         && stuck.iter().all(|trend| !trend.is_advancing)
     {
         let place = if read().any(|trend| trend.is_advancing) { format!(" in {}", worst.name) } else { String::new() };
         let waited = format_duration(STUCK_AFTER_MS.max(worst.waited_ms / 1_000 * 1_000));
-        return (
-            DiagnosisCause::StuckConsumer,
-            readers,
-            format!("{subject} has committed nothing{place} for {waited} or more."),
-        );
+        let summary = format!("{subject} has committed nothing{place} for {waited} or more.");
+        return LagCause { cause: DiagnosisCause::StuckConsumer, suspects: readers, summary };
     }
+
     let committed = format_number(read().map(|trend| trend.committed_per_min).sum::<u64>() / 60);
     let written = format_number(read().map(|trend| trend.written_per_min).sum::<u64>() / 60);
-    (DiagnosisCause::SlowConsumer, readers, format!("{subject} takes {committed} records/s of {written}."))
+    let summary = format!("{subject} takes {committed} records/s of {written}.");
+    LagCause { cause: DiagnosisCause::SlowConsumer, suspects: readers, summary }
 }
 
 /// What helps, or a further observation.

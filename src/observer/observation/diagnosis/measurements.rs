@@ -43,6 +43,7 @@ impl Diagnoser<'_> {
     pub(super) fn broker_measurements(&self) -> Vec<BrokerIoTimings> {
         let age = |at_ms: u64| self.time.at_ms.saturating_sub(at_ms);
         let senders: BTreeMap<BrokerId, &BrokerIoMetrics> = self.io.broker_metrics().collect();
+
         let measure = |(broker, metrics): (BrokerId, &BrokerIoMetrics)| {
             let last_write_ms = metrics.last_write_ms.map(|(started_ms, ended_ms)| ended_ms.saturating_sub(started_ms));
             let received = metrics.received.iter().filter(|(from, _)| **from != broker).map(|(from, last)| {
@@ -50,11 +51,13 @@ impl Diagnoser<'_> {
                 let is_outdated = sent.is_some_and(|sent| sent.sent_at_ms > last.newest.sent_at_ms);
                 (*from, LastPeerMessageAge { age_ms: age(last.arrived_at_ms), missing: last.missing, is_outdated })
             });
+
             let handshakes = self.client_errors.series.iter().filter(|error| {
                 matches!(error.key.kind, ClientErrorKind::TlsHandshake(_))
                     && error.key.resource == ClientErrorResource::Broker(broker)
                     && age(error.last_ms) < SERIES_GAP_MS
             });
+
             BrokerIoTimings {
                 broker,
                 failed_handshakes: handshakes.map(|error| error.count).sum(),
@@ -69,25 +72,27 @@ impl Diagnoser<'_> {
 
 /// The reply of `broker metrics`.
 pub(super) fn measurements_reply(brokers: &[BrokerIoTimings]) -> Reply {
-    let time = |ms: Option<u64>| match ms {
+    let format_time = |ms: Option<u64>| match ms {
         None => "–".to_owned(),
         Some(ms @ ..1_000) => format!("{ms} ms"),
         Some(ms) => format!("{} s", ms / 1_000),
     };
-    let row = |first: [String; 3], peers: Vec<String>| {
+    let format_row = |first: [String; 3], peers: Vec<String>| {
         first.iter().chain(&peers).map(|cell| format!("{cell:<7}")).collect::<Vec<_>>().join(" ").trim_end().to_owned()
     };
+
     let headings = brokers.iter().map(|from| format!("FROM {}", from.broker)).collect();
-    let mut lines = vec![row(["BROKER", "DISK", "CLIENTS"].map(str::to_owned), headings)];
+    let mut lines = vec![format_row(["BROKER", "DISK", "CLIENTS"].map(str::to_owned), headings)];
     for one in brokers {
         let last_message = |from: &BrokerIoTimings| match one.received.get(&from.broker) {
             Some(last) if last.age_ms >= IDLE_MS && !last.is_outdated => "idle".to_owned(),
-            last => time(last.map(|last| last.age_ms)),
+            last => format_time(last.map(|last| last.age_ms)),
         };
-        let own = [one.broker.to_string(), time(one.write_ms), time(one.client_request_age_ms)];
-        lines.push(row(own, brokers.iter().map(last_message).collect()));
+        let own = [one.broker.to_string(), format_time(one.write_ms), format_time(one.client_request_age_ms)];
+        lines.push(format_row(own, brokers.iter().map(last_message).collect()));
     }
     lines.push("DISK: how long a write takes. Others: the time since the last message.".to_owned());
+
     let failing = brokers.iter().filter(|one| one.failed_handshakes > 0);
     lines.extend(
         failing.map(|one| format!("Failed TLS handshakes on broker {}: {}.", one.broker, one.failed_handshakes)),

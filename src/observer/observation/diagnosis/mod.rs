@@ -29,13 +29,10 @@ use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_command::Reply;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_view::ClusterTime;
-use kafkarium_view::assessment::{Finding, Problem};
-use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
+use kafkarium_view::assessment::{Finding, group_findings};
+use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis, HealthSummary};
 use measurements::{BrokerIoTimings, measurements_reply};
 use serde::Serialize;
-
-/// The most groups in a [`ClusterDiagnosisReport`].
-const GROUPS_MAX: usize = 20;
 
 /// Everything that `status --why` reports.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
@@ -62,24 +59,10 @@ impl ClusterDiagnosisReport {
         if self.findings.is_empty() {
             text.push_str("\n\nNo partition has a problem, and no group falls behind.");
         }
-        // The diagnosis of a broker, disk or link has such an effect as its symptom.
-        let is_repeated = |finding: &&Finding| {
-            matches!(finding.problem, Problem::Stalled { .. } | Problem::UnderReplicated { .. })
-                && finding.diagnosis.is_none()
-                && !self.cluster.is_empty()
-        };
-        let mut paragraphs: Vec<Vec<String>> = Vec::new();
-        for mut sentences in self.findings.iter().filter(|finding| !is_repeated(finding)).map(Finding::sentences) {
-            // Findings with the same symptom share a paragraph.
-            match paragraphs.iter_mut().find(|earlier| earlier.first() == sentences.first()) {
-                Some(earlier) => {
-                    sentences.retain(|sentence| !earlier.contains(sentence));
-                    earlier.extend(sentences);
-                }
-                None => paragraphs.push(sentences),
-            }
+        for group in group_findings(&self.findings) {
+            text.push_str(&format!("\n\n{}", group.sentences().join("\n  ")));
         }
-        text.extend(paragraphs.iter().map(|sentences| format!("\n\n{}", sentences.join("\n  "))));
+
         data["why"] = serde_json::json!(self);
         Reply::Done { text, data }
     }
@@ -125,27 +108,11 @@ impl<'a> Diagnoser<'a> {
         }
     }
 
-    /// The causes of all present problems. `findings` are those of a view.
-    pub(super) fn report(&self, mut findings: Vec<Finding>) -> ClusterDiagnosisReport {
-        let lagging =
-            self.groups.lagging_group_names(GROUPS_MAX, self.partitions.health_counts().no_leader > 0, self.time.at_ms);
-        let groups: Vec<_> = lagging.iter().filter_map(|name| self.diagnose_lag(name)).collect();
-        // A view has only the worst group.
-
-        findings.retain(|finding| match &finding.problem {
-            Problem::GroupLag(_) => false,
-            Problem::GroupStuck(stuck) => groups.iter().all(|one| one.group != stuck.name),
-            _ => true,
-        });
-        let unknown = self
-            .groups
-            .without_commit_interval(self.time.at_ms)
-            .take(GROUPS_MAX)
-            .map(|(group, records)| Problem::CommitIntervalUnknown { group, records });
-        findings.extend(groups.iter().cloned().map(Problem::GroupLag).chain(unknown).map(Finding::from));
+    /// The report of these observations, and of the findings that follow from them.
+    pub(super) fn report(&self, health: HealthSummary, findings: Vec<Finding>) -> ClusterDiagnosisReport {
         ClusterDiagnosisReport {
-            cluster: self.all_diagnoses(),
-            groups,
+            cluster: health.diagnoses,
+            groups: health.lagging,
             findings,
             measurements: self.broker_measurements(),
         }

@@ -6,7 +6,7 @@ use super::super::partition::ObservedPartition;
 use super::Diagnoser;
 use super::io_anomalies::MonitoredDiskOrLink;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{BrokerState, PartitionSeverity};
+use kafkarium_view::{BrokerState, PartitionCount, PartitionHealthCounts, PartitionSeverity};
 
 impl Diagnoser<'_> {
     /// The present symptom of each anomaly that has one.
@@ -14,48 +14,85 @@ impl Diagnoser<'_> {
         let symptom_of = |device| match device {
             MonitoredDiskOrLink::Disk(broker) => self.worst_symptom_of_brokers(&[broker]),
             MonitoredDiskOrLink::Link(from, to) => self.worst_symptom_of_brokers(&[from, to]),
-            MonitoredDiskOrLink::ClientLink(_) => Some("Clients cannot use the partitions that it leads.".to_owned()),
+            MonitoredDiskOrLink::ClientLink(broker) => Some(self.client_link_symptom(broker)),
         };
         self.io.anomalies().keys().filter_map(|device| Some((*device, symptom_of(*device)?))).collect()
     }
 
+    fn client_link_symptom(&self, broker: BrokerId) -> String {
+        let all = self.partitions.broker_partition_counts(broker).leaders;
+        let internal = self.partitions.internal_counts().brokers.get(&broker).map_or(0, |counts| counts.leaders);
+        let led = PartitionCount { user: all.saturating_sub(internal), internal }.shortened();
+
+        match led.is_zero() {
+            true => format!("Requests to broker {broker} get no response."),
+            false => format!("Clients cannot use the {led} that broker {broker} leads."),
+        }
+    }
+
     /// The worst problem that one of these brokers has a part in, in a sentence.
     pub(super) fn worst_symptom_of_brokers(&self, brokers: &[BrokerId]) -> Option<String> {
-        let is_hosted = |partition: &&ObservedPartition| {
+        let is_affected = |partition: &&ObservedPartition| {
             // A replica that cannot lead has no part in a missing leader.
-            let waits_for_eligible =
-                partition.counted.leader.is_none() && partition.state.isr.len() + partition.state.elr.len() > 0;
-            partition
-                .state
-                .replicas
-                .iter()
-                .any(|id| brokers.contains(id) && (!waits_for_eligible || partition.is_eligible(*id)))
+            let state = &partition.state;
+            let waits_for_eligible = partition.counted.leader.is_none() && state.isr.len() + state.elr.len() > 0;
+            state.replicas.iter().any(|id| brokers.contains(id) && (!waits_for_eligible || partition.is_eligible(*id)))
         };
-        if let Some(partition) = self.partitions.worst_first().find(is_hosted) {
+        if let Some(partition) = self.partitions.worst_first().find(is_affected) {
             return Some(self.partition_symptom(partition));
         }
+
         let is_fenced =
             |id: &&BrokerId| self.brokers.get(**id).is_some_and(|broker| broker.state == BrokerState::Fenced);
         if let Some(fenced) = brokers.iter().find(is_fenced) {
             return Some(format!("Broker {fenced} is fenced."));
         }
-        self.controller
-            .missing_since_ms()
-            .filter(|_| self.brokers.voters(self.image).iter().any(|id| brokers.contains(id)))
-            .map(|_| "There is no controller.".to_owned())
+
+        self.controller.missing_since_ms()?;
+        let has_voter = self.brokers.voters(self.image).iter().any(|id| brokers.contains(id));
+        has_voter.then(|| "There is no controller.".to_owned())
     }
 
-    /// The problem of a partition, with the number of others that have it.
+    /// The problem of a partition. If others have it too, the sentence has their number instead of its name.
     pub(super) fn partition_symptom(&self, partition: &ObservedPartition) -> String {
-        let totals = self.partitions.health_counts().without_internal(&self.partitions.internal_counts().totals);
-        let (count, one, many) = match partition.counted.severity {
-            PartitionSeverity::NoLeader => (totals.no_leader, "has no leader", "have no leader"),
-            PartitionSeverity::Stalled => (totals.stalled, "stalls: acks=all waits", "stall: acks=all waits"),
-            _ => (totals.missing_copy, "is under-replicated", "are under-replicated"),
-        };
-        match count {
-            0 | 1 => format!("{} {one}.", partition.name),
-            _ => format!("{} and {} more {many}.", partition.name, count - 1),
+        if partition.counted.below_min_isr.is_some() {
+            return self.refused_writes_symptom(partition);
         }
+
+        let count_of = |count: fn(&PartitionHealthCounts) -> u32| {
+            let internal = count(&self.partitions.internal_counts().totals);
+            PartitionCount { user: count(&self.partitions.health_counts()).saturating_sub(internal), internal }
+        };
+        match partition.counted.severity {
+            PartitionSeverity::NoLeader => {
+                format!("{} no leader.", subject(partition, count_of(|counts| counts.no_leader), "has", "have"))
+            }
+            PartitionSeverity::Stalled => {
+                let refusing =
+                    self.partitions.unreadable_records().map(|unreadable| unreadable.count).unwrap_or_default();
+                let waiting = count_of(|counts| counts.stalled).without(refusing);
+                format!("{}: acks=all waits.", subject(partition, waiting, "stalls", "stall"))
+            }
+            PartitionSeverity::MissingCopy | PartitionSeverity::Healthy => {
+                format!("{} under-replicated.", subject(partition, count_of(|counts| counts.missing_copy), "is", "are"))
+            }
+        }
+    }
+
+    /// The symptom of a partition below `min.insync.replicas`.
+    pub(super) fn refused_writes_symptom(&self, partition: &ObservedPartition) -> String {
+        let count = self.partitions.below_min_isr_count();
+        format!("{} writes with acks=all.", subject(partition, count, "refuses", "refuse"))
+    }
+}
+
+/// The name of a partition if it is the only one of its kind, or else the number of partitions, with the verb that agrees.
+fn subject(partition: &ObservedPartition, count: PartitionCount, singular: &str, plural: &str) -> String {
+    let count = count.shortened();
+    let is_only_one = count.total() <= 1 && partition.name.is_internal() == (count.user == 0);
+    if is_only_one || count.is_zero() {
+        format!("{} {singular}", partition.name)
+    } else {
+        count.with_verb(singular, plural)
     }
 }

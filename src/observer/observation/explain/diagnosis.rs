@@ -1,9 +1,12 @@
 //! Adds diagnoses to explanations: the causes that no event reports, such as a slow disk or a silent link.
 
-use super::Explainer;
+use super::{Explainer, explanation_of, observed_step};
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, TimelineEventKind,
 };
+
+/// A cause is measured at most this long after its first effect, in milliseconds.
+const MEASUREMENT_DELAY_MS: u64 = 500;
 
 /// The kind of event whose symbol stands for a cause.
 fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
@@ -30,14 +33,37 @@ fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
 /// The cause, the suspects and the details, without the symptom.
 fn cause_step(diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
     let text = diagnosis.sentences().skip(1).collect::<Vec<_>>().join(" ");
-    CausalExplanationStep { at_ms: diagnosis.since_ms, kind: event_kind(diagnosis.cause), text, expected: false }
+    observed_step(diagnosis.since_ms, event_kind(diagnosis.cause), text)
+}
+
+/// The number of steps before the first expected one.
+fn observed_count(explanation: &CausalExplanation) -> usize {
+    explanation.steps.iter().take_while(|step| !step.expected).count()
+}
+
+/// Inserts a measured cause at its own time, before its effects.
+fn insert_cause(explanation: &mut CausalExplanation, mut cause: CausalExplanationStep) {
+    use TimelineEventKind::{BrokerUp, Healed, IsrExpanded, Resumed};
+    let is_earlier = |step: &&CausalExplanationStep| !step.expected && step.at_ms + MEASUREMENT_DELAY_MS < cause.at_ms;
+    let mut index = explanation.steps.iter().take_while(is_earlier).count();
+
+    // A chain of events can reach back into an earlier problem. If that had ended, it explains nothing.
+    let is_recovery = |step: &CausalExplanationStep| matches!(step.kind, BrokerUp | Healed | IsrExpanded | Resumed);
+    if let Some(recovery) = explanation.steps[..index].iter().rposition(is_recovery) {
+        explanation.steps.drain(..=recovery);
+        explanation.truncated = false;
+        index -= recovery + 1;
+    }
+
+    if let Some(effect) = explanation.steps.get(index).filter(|step| !step.expected) {
+        cause.at_ms = cause.at_ms.min(effect.at_ms);
+    }
+    explanation.steps.insert(index, cause);
 }
 
 impl Explainer<'_> {
-    fn symptom_step(&self, diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
-        let at_ms = self.time.at_ms;
-        let kind = TimelineEventKind::HighWatermarkStalled;
-        CausalExplanationStep { at_ms, kind, text: diagnosis.symptom.clone(), expected: false }
+    pub(super) fn symptom_step(&self, diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
+        self.present_step(TimelineEventKind::HighWatermarkStalled, &diagnosis.symptom)
     }
 
     /// The diagnoses that say more than the events of a chain do.
@@ -51,36 +77,32 @@ impl Explainer<'_> {
     }
 
     /// Puts the relevant causes before the events that follow from them. Returns whether there are any.
-    pub(super) fn prepend_diagnoses(
+    pub(super) fn insert_diagnoses(
         &self,
         explanation: &mut CausalExplanation,
         is_relevant: impl Fn(&ClusterProblemDiagnosis) -> bool,
     ) -> bool {
-        let found: Vec<ClusterProblemDiagnosis> =
-            self.diagnoses_beyond_events().into_iter().filter(is_relevant).collect();
-        let (certain, uncertain): (Vec<&ClusterProblemDiagnosis>, Vec<&ClusterProblemDiagnosis>) =
-            found.iter().partition(|one| one.is_certain);
-        // A cause is measured a moment after its first effect.
-        let first_ms = explanation.steps.first().map_or(u64::MAX, |step| step.at_ms);
-        let causes = certain
-            .into_iter()
-            .map(cause_step)
-            .map(|step| CausalExplanationStep { at_ms: step.at_ms.min(first_ms), ..step });
-        explanation.steps.splice(0..0, causes);
+        let mut found = self.diagnoses_beyond_events();
+        found.retain(is_relevant);
+
+        // Of causes that began together, the worst ends up first.
+        for diagnosis in found.iter().rev().filter(|one| one.is_certain) {
+            insert_cause(explanation, cause_step(diagnosis));
+        }
+
         // Suspects are a conclusion, so they follow what was observed.
-        let observed = explanation.steps.iter().take_while(|step| !step.expected).count();
-        let conclusions =
-            uncertain.into_iter().map(|one| CausalExplanationStep { at_ms: self.time.at_ms, ..cause_step(one) });
-        explanation.steps.splice(observed..observed, conclusions);
+        let uncertain = found.iter().filter(|one| !one.is_certain);
+        let conclusions = uncertain.map(|one| CausalExplanationStep { at_ms: self.time.at_ms, ..cause_step(one) });
+        let index = observed_count(explanation);
+        explanation.steps.splice(index..index, conclusions);
         !found.is_empty()
     }
 
     /// The diagnoses and their symptoms, while no partition has a problem to explain.
     pub(super) fn explain_diagnoses(&self) -> Option<CausalExplanation> {
         let worst = self.diagnoses_beyond_events().into_iter().next()?;
-        let mut explanation = self.build_explanation("What is wrong with the cluster?".to_owned(), None, None);
-        explanation.steps.push(self.symptom_step(&worst));
-        self.prepend_diagnoses(&mut explanation, |_| true);
+        let mut explanation = explanation_of("What is wrong with the cluster?", vec![self.symptom_step(&worst)]);
+        self.insert_diagnoses(&mut explanation, |_| true);
         Some(explanation)
     }
 
@@ -89,20 +111,21 @@ impl Explainer<'_> {
         let earlier = match diagnosis.cause {
             // Denials name the ACL that would allow the request.
             DiagnosisCause::AccessDenied => self.explain_denials().or_else(|| self.explain_faults()),
-            DiagnosisCause::Paused => self.explain_worst_problem(),
+            DiagnosisCause::Paused => self.explain_present_problem().or_else(|| self.explain_faults()),
             _ => self.explain_faults(),
         };
-        let mut explanation = self.build_explanation("What do clients get?".to_owned(), None, None);
-        explanation.steps.extend(earlier.into_iter().flat_map(|earlier| earlier.steps));
+
+        let steps = earlier.map(|earlier| earlier.steps).unwrap_or_default();
+        let mut explanation = explanation_of("What do clients get?", steps);
         self.append_diagnosis(&mut explanation, diagnosis);
         explanation
     }
 
     /// Adds a symptom and its cause after the observed steps.
     pub(super) fn append_diagnosis(&self, explanation: &mut CausalExplanation, diagnosis: &ClusterProblemDiagnosis) {
-        let observed = explanation.steps.iter().take_while(|step| !step.expected).count();
+        let index = observed_count(explanation);
         let cause = CausalExplanationStep { at_ms: self.time.at_ms, ..cause_step(diagnosis) };
-        explanation.steps.splice(observed..observed, [self.symptom_step(diagnosis), cause]);
+        explanation.steps.splice(index..index, [self.symptom_step(diagnosis), cause]);
     }
 
     /// The lag of a group and its cause; none if the group keeps up.

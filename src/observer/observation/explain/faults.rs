@@ -3,7 +3,7 @@
 //! Invariant: a fault has the same text as in the list of faults, followed by its effect.
 
 use super::super::active_faults::fault_event_kind;
-use super::Explainer;
+use super::{Explainer, explanation_of, observed_step};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     ActiveFault, CausalExplanation, CausalExplanationStep, FaultKind, TimelineEventKind, ViewTimeMode,
@@ -25,27 +25,26 @@ fn fault_step(fault: &ActiveFault) -> CausalExplanationStep {
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
     }
-    CausalExplanationStep { at_ms: fault.since_ms, kind: event_kind(fault), text, expected: false }
+    observed_step(fault.since_ms, event_kind(fault), text)
 }
 
 impl Explainer<'_> {
     /// The active faults, the oldest first; `None` if there are none.
     pub(crate) fn explain_faults(&self) -> Option<CausalExplanation> {
-        let question = match self.faults.active().len() {
+        let newest_first = self.faults.active();
+        let question = match newest_first.len() {
             0 => return None,
             1 => "What does the active fault do?".to_owned(),
             count => format!("What do the {count} active faults do?"),
         };
-        let mut explanation = self.build_explanation(question, None, None);
-        explanation.steps.extend(self.faults.active().iter().take(FAULTS_MAX).rev().map(fault_step));
-        let more = self.faults.active().len().saturating_sub(FAULTS_MAX);
-        if more > 0 {
-            let text = format!("{more} more: the Faults screen (7) lists all.");
-            explanation
-                .steps
-                .insert(0, CausalExplanationStep { at_ms: 0, kind: TimelineEventKind::Mark, text, expected: false });
+
+        let mut steps = Vec::new();
+        if let Some(newest_left_out) = newest_first.get(FAULTS_MAX) {
+            let text = format!("{} more: the Faults screen (7) lists all.", newest_first.len() - FAULTS_MAX);
+            steps.push(observed_step(newest_left_out.since_ms, TimelineEventKind::Mark, text));
         }
-        Some(explanation)
+        steps.extend(newest_first.iter().take(FAULTS_MAX).rev().map(fault_step));
+        Some(explanation_of(question, steps))
     }
 
     /// The active faults of a broker that has no symptom.
@@ -62,13 +61,6 @@ impl Explainer<'_> {
         } else {
             "It was paused: no timer expires, and messages arrive one by one as they are delivered."
         };
-        let mut explanation = self.build_explanation("Why is time paused?".to_owned(), None, None);
-        explanation.steps.push(CausalExplanationStep {
-            at_ms: self.time.at_ms,
-            kind: TimelineEventKind::Clock,
-            text: text.to_owned(),
-            expected: false,
-        });
-        explanation
+        explanation_of("Why is time paused?", vec![self.present_step(TimelineEventKind::Clock, text)])
     }
 }

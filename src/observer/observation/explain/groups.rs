@@ -3,9 +3,9 @@
 //! Invariants: as in `explain`. Why the code of a consumer is slow is unknown; the known facts about it are shown instead.
 
 use super::super::partition::ObservedPartition;
-use super::Explainer;
 use super::pipelines::PAUSE_MS;
-use kafkarium_base::format::{format_duration, format_thousands};
+use super::{Explainer, expected_step, explanation_of, observed_step};
+use kafkarium_base::format::{format_counted_noun, format_duration, format_thousands};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, GroupDetail, GroupMember, GroupState,
@@ -15,205 +15,204 @@ use std::collections::BTreeMap;
 
 /// An application that waits for records for less than this part of its time is busy, in millionths.
 const IDLE_RATIO_MIN: u64 = 100_000;
+const MILLIONTHS_PER_PERCENT: u64 = 10_000;
 /// The maximum number of steps about reads from followers.
 const FOLLOWER_STEPS_MAX: usize = 3;
 
+/// The consumers that read a partition from one follower.
+#[derive(Default)]
+struct FollowerReaders {
+    clients: Vec<String>,
+    rack: Option<String>,
+}
+
 impl Explainer<'_> {
+    /// The worst problem of a group, or else its last rebalance.
     pub(crate) fn explain_group(&self, name: &str) -> Option<CausalExplanation> {
         let detail = self.groups.detail(name, &self.clients.group_lookups())?;
         let lag_steps = self.lag_steps(name);
-        if !lag_steps.is_empty() {
-            let mut explanation = self.build_explanation(format!("Why does {name} lag?"), None, None);
-            explanation.steps = lag_steps;
-            explanation.steps.extend(self.slow_poll_step(&detail));
-            return Some(explanation);
-        }
-        if let Some(stuck) = detail.stuck_summary(self.time.at_ms) {
-            let mut explanation = self.explain_stuck_group(&detail, &stuck);
-            explanation.steps.extend(self.slow_poll_step(&detail));
-            return Some(explanation);
-        }
+
+        let mut explanation = if !lag_steps.is_empty() {
+            explanation_of(format!("Why does {name} lag?"), lag_steps)
+        } else if let Some(stuck) = detail.stuck_summary(self.time.at_ms) {
+            self.explain_stuck_group(&detail, &stuck)
+        } else {
+            return self.explain_commit_beyond_log_end(name).or_else(|| self.explain_group_state(&detail));
+        };
+        explanation.steps.extend(self.slow_poll_step(&detail));
+        Some(explanation)
+    }
+
+    /// A log becomes shorter in an election. The finding adds the offsets.
+    fn explain_commit_beyond_log_end(&self, name: &str) -> Option<CausalExplanation> {
+        let commit = self.clients.commits_beyond_log_end().into_iter().find(|commit| *commit.group == *name)?;
+        let question = format!("Why has {name} committed beyond the end of {}?", commit.partition);
+        Some(self.build_explanation(question, self.last_election(&commit.partition), None))
+    }
+
+    fn explain_group_state(&self, group: &GroupDetail) -> Option<CausalExplanation> {
+        let name = &group.name;
         let status = self.groups.group_status(name, &self.clients.group_lookups())?;
         let (question, from) = match status.state {
             GroupState::NoCoordinator => {
-                let broker = self.brokers.get(status.coordinator);
-                let from = broker.and_then(|broker| broker.fencing.or(broker.state_event));
-                (format!("Why has {name} no coordinator?"), from)
+                let coordinator = self.brokers.get(status.coordinator);
+                let failure = coordinator.and_then(|broker| broker.fencing.or(broker.state_event));
+                (format!("Why has {name} no coordinator?"), failure)
             }
             GroupState::Stable | GroupState::Empty => (format!("Why did {name} rebalance last?"), status.rebalancing),
             _ => (format!("Why does {name} rebalance?"), status.rebalancing),
         };
+
         let mut explanation = self.build_explanation(question, from, None);
-        explanation.steps.extend(self.slow_poll_step(&detail));
-        explanation.steps.extend(self.throttled_member_step(&detail));
-        let read = detail.partitions.iter().filter(|one| one.owner.is_some());
-        let known = read.filter_map(|one| self.partitions.by_name(&one.name.topic, one.name.partition));
-        explanation
-            .steps
-            .extend(known.flat_map(|partition| self.explain_follower_reads(partition)).take(FOLLOWER_STEPS_MAX));
+        explanation.steps.extend(self.slow_poll_step(group));
+        explanation.steps.extend(self.throttled_member_step(group));
+
+        let assigned = group.partitions.iter().filter(|one| one.owner.is_some());
+        let partitions = assigned.filter_map(|one| self.partitions.by_name(&one.name.topic, one.name.partition));
+        let follower_reads = partitions.flat_map(|partition| self.explain_follower_reads(partition));
+        explanation.steps.extend(follower_reads.take(FOLLOWER_STEPS_MAX));
+
         if explanation.steps.is_empty() && !explanation.truncated {
-            explanation.steps.push(CausalExplanationStep {
-                at_ms: status.since_ms,
-                kind: TimelineEventKind::GroupStable,
-                text: "It has been so since it was first seen.".to_owned(),
-                expected: false,
-            });
+            let text = "It has been so since it was first seen.";
+            explanation.steps.push(observed_step(status.since_ms, TimelineEventKind::GroupStable, text));
         }
         Some(explanation)
     }
 
     /// The member that brokers throttle most, because its client has used up a quota.
     fn throttled_member_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
-        let wait_ms = |member: &&GroupMember| self.traffic.max_throttle_ms(&member.client, &member.host);
-        let worst = group.members.iter().max_by_key(wait_ms)?;
-        let wait_ms = Some(wait_ms(&worst)).filter(|wait_ms| *wait_ms > 0)?;
-        let client = &worst.client;
-        let wait = format_duration(wait_ms);
-        let text = format!("{client} has used up a quota: brokers make it wait up to {wait} after a request.");
-        Some(CausalExplanationStep {
-            at_ms: self.time.at_ms,
-            kind: TimelineEventKind::Throttled,
-            text,
-            expected: false,
-        })
+        let throttle_ms = |member: &&GroupMember| self.traffic.max_throttle_ms(&member.client, &member.host);
+        let worst = group.members.iter().max_by_key(throttle_ms).filter(|member| throttle_ms(member) > 0)?;
+
+        let wait = format_duration(throttle_ms(&worst));
+        let text = format!("{} has used up a quota: brokers make it wait up to {wait} after a request.", worst.client);
+        Some(self.present_step(TimelineEventKind::Throttled, text))
     }
 
     /// A member whose application takes long to process its records while others wait, as its client reports.
     fn slow_poll_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
-        let waits = group.partitions.iter().filter_map(|partition| partition.lag()).sum::<u64>();
-        let measured = |member: &GroupMember| self.traffic.client_metrics(&member.client, &member.host);
-        let between_ms = |member: &GroupMember| measured(member).between_polls_us.unwrap_or(0) / 1_000;
-        let slowest = group.members.iter().max_by_key(|member| between_ms(member))?;
-        let between_ms = between_ms(slowest);
+        if !group.partitions.iter().any(|partition| partition.lag() > Some(0)) {
+            return None;
+        }
+
+        let metrics = |member: &GroupMember| self.traffic.client_metrics(&member.client, &member.host);
+        let between_polls_ms = |member: &&GroupMember| metrics(member).between_polls_us.unwrap_or(0) / 1_000;
+        let slowest = group.members.iter().max_by_key(between_polls_ms)?;
         let max_poll_ms = slowest.rebalance_timeout_ms;
-        let text = format!(
-            "The application {} takes {} between polls, and may take {} (max.poll.interval.ms).",
-            slowest.client,
-            format_duration(between_ms),
-            format_duration(max_poll_ms)
-        );
-        // Clients of librdkafka do not report how often they poll.
-        let busiest = group.members.iter().filter(|_| between_ms == 0).find_map(|member| {
-            let idle = measured(member).idle_ratio.filter(|idle| *idle < IDLE_RATIO_MIN)?;
-            let idle = idle / 10_000;
-            Some(format!(
-                "The application {} waits for records {idle} % of its time, and works the rest.",
-                member.client
-            ))
-        });
-        let is_slow = waits > 0 && (busiest.is_some() || between_ms > 0 && between_ms >= PAUSE_MS.min(max_poll_ms));
-        let text = busiest.unwrap_or(text);
-        is_slow.then_some(CausalExplanationStep {
-            at_ms: self.time.at_ms,
-            kind: TimelineEventKind::Suspended,
-            text,
-            expected: false,
-        })
+
+        let text = match between_polls_ms(&slowest) {
+            // Clients of librdkafka do not report how often they poll.
+            0 => group.members.iter().find_map(|member| {
+                let idle_percent =
+                    metrics(member).idle_ratio.filter(|idle| *idle < IDLE_RATIO_MIN)? / MILLIONTHS_PER_PERCENT;
+                Some(format!(
+                    "The application {} waits for records {idle_percent} % of its time, and works the rest.",
+                    member.client
+                ))
+            })?,
+            took_ms if took_ms >= PAUSE_MS.min(max_poll_ms) => format!(
+                "The application {} takes {} between polls, and may take {} (max.poll.interval.ms).",
+                slowest.client,
+                format_duration(took_ms),
+                format_duration(max_poll_ms)
+            ),
+            _ => return None,
+        };
+        Some(self.present_step(TimelineEventKind::Suspended, text))
     }
 
     fn explain_stuck_group(&self, group: &GroupDetail, stuck: &StuckGroup) -> CausalExplanation {
         let StuckGroup { name, partition, stalled_ms, .. } = stuck;
-        let now_ms = self.time.at_ms;
-        let mut explanation =
-            self.build_explanation(format!("Why does {name} commit nothing in {partition}?"), None, None);
-        let mut add_step =
-            |at_ms, kind, text| explanation.steps.push(CausalExplanationStep { at_ms, kind, text, expected: false });
-        let known = group.partitions.iter().find(|one| one.name == *partition);
-        let leader = self.partitions.by_name(&partition.topic, partition.partition);
-        let leader = leader.and_then(|known| known.reachable_leader(self.liveness));
+        let mut explanation = explanation_of(format!("Why does {name} commit nothing in {partition}?"), Vec::new());
+
         // A leader that clients or followers cannot reach returns no records, and no error.
+        let observed = self.partitions.by_name(&partition.topic, partition.partition);
+        let leader = observed.and_then(|observed| observed.reachable_leader(self.liveness));
         let is_of_leader = |one: &ClusterProblemDiagnosis| leader.is_some_and(|leader| one.involves_broker(leader));
-        let has_cause = self.diagnoser.cluster_diagnoses().iter().any(is_of_leader);
-        if let Some(known) = known {
-            let offset = known.committed.map_or_else(|| "–".to_owned(), format_thousands);
-            let behind = known.lag().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
-            let text =
-                format!("Its committed offset is {offset}, and its lag is {} records.", format_thousands(behind));
-            add_step(now_ms.saturating_sub(*stalled_ms), TimelineEventKind::HighWatermarkStalled, text);
-        }
-        let member = known.and_then(|known| group.members.get(known.owner?));
-        if let Some(member) = member {
-            let client = &member.client;
-            let heartbeat_ms = member.last_request_ms.unwrap_or(now_ms);
-            let silent_ms = now_ms.saturating_sub(heartbeat_ms);
-            let session = format_duration(member.session_timeout_ms);
-            // Clients send at least three heartbeats per session timeout.
-            if member.last_request_ms.is_some() && silent_ms > member.session_timeout_ms / 2 {
-                let text = format!(
-                    "Its member {client} sent its last heartbeat: it is stuck, or cannot reach its coordinator."
-                );
-                add_step(heartbeat_ms, TimelineEventKind::Suspended, text);
-                let text = format!(
-                    "Without a heartbeat, other members take its partitions over (session.timeout.ms = {session})."
-                );
-                let at_ms = heartbeat_ms + member.session_timeout_ms;
-                explanation.steps.push(CausalExplanationStep {
-                    at_ms,
-                    kind: TimelineEventKind::GroupRebalances,
-                    text,
-                    expected: true,
-                });
-            } else {
-                let text = if has_cause {
-                    format!("Its member {client} is alive and gets no records.")
-                } else {
-                    format!("Its member {client} is alive: it is stuck, slow, or waits for a transaction.")
-                };
-                add_step(heartbeat_ms, TimelineEventKind::GroupStable, text);
+
+        if let Some(position) = group.partitions.iter().find(|one| one.name == *partition) {
+            let offset = position.committed.map_or_else(|| "–".to_owned(), format_thousands);
+            let lag = position.lag().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
+            let text = format!("Its committed offset is {offset}, and its lag is {} records.", format_thousands(lag));
+            let since_ms = self.time.at_ms.saturating_sub(*stalled_ms);
+            explanation.steps.push(observed_step(since_ms, TimelineEventKind::HighWatermarkStalled, text));
+
+            if let Some(member) = position.owner.and_then(|index| group.members.get(index)) {
+                let is_leader_at_fault = self.diagnoser.cluster_diagnoses().iter().any(is_of_leader);
+                explanation.steps.extend(self.stuck_member_steps(member, is_leader_at_fault));
             }
         }
-        self.prepend_diagnoses(&mut explanation, is_of_leader);
+
+        self.insert_diagnoses(&mut explanation, is_of_leader);
         explanation
+    }
+
+    /// What the heartbeats of a member that commits nothing show.
+    fn stuck_member_steps(&self, member: &GroupMember, is_leader_at_fault: bool) -> Vec<CausalExplanationStep> {
+        let client = &member.client;
+        let heartbeat_ms = member.last_request_ms.unwrap_or(self.time.at_ms);
+
+        // Clients send at least three heartbeats per session timeout.
+        if self.time.at_ms.saturating_sub(heartbeat_ms) > member.session_timeout_ms / 2 {
+            let silence =
+                format!("Its member {client} sent its last heartbeat: it is stuck, or cannot reach its coordinator.");
+            let session = format_duration(member.session_timeout_ms);
+            let timeout = format!(
+                "Without a heartbeat, other members take its partitions over (session.timeout.ms = {session})."
+            );
+            return vec![
+                observed_step(heartbeat_ms, TimelineEventKind::Suspended, silence),
+                expected_step(heartbeat_ms + member.session_timeout_ms, TimelineEventKind::GroupRebalances, timeout),
+            ];
+        }
+
+        let text = match is_leader_at_fault {
+            true => format!("Its member {client} is alive and gets no records."),
+            false => format!("Its member {client} is alive: it is stuck, slow, or waits for a transaction."),
+        };
+        vec![observed_step(heartbeat_ms, TimelineEventKind::GroupStable, text)]
     }
 
     pub(crate) fn explain_transaction(&self, id: &str) -> Option<CausalExplanation> {
         let row = self.coordinated.transaction_row(self.liveness, id, self.time.wall_ms)?;
         let open = row.open?;
         let now_ms = self.time.at_ms;
-        let mut explanation = self.build_explanation(format!("Why is a transaction of {id} still open?"), None, None);
-        let partitions =
-            if open.partitions == 1 { "1 partition".to_owned() } else { format!("{} partitions", open.partitions) };
-        let step =
-            |at_ms, text, expected| CausalExplanationStep { at_ms, kind: TimelineEventKind::Mark, text, expected };
-        explanation.steps.push(step(
-            now_ms.saturating_sub(open.for_ms),
-            format!("It began, and wrote to {partitions}."),
-            false,
-        ));
-        let text =
-            "Its producer has neither committed nor aborted it: it still works, is stuck, or is gone.".to_owned();
-        explanation.steps.push(step(now_ms, text, false));
-        let text = format!(
+
+        let start = format!("It began, and wrote to {}.", format_counted_noun(open.partitions, "partition"));
+        let state = "Its producer has neither committed nor aborted it: it still works, is stuck, or is gone.";
+        let timeout = format!(
             "If nothing changes, broker {} aborts it (transaction.timeout.ms = {}). Until then consumers with \
              read_committed wait where it began.",
             row.coordinator,
             format_duration(open.timeout_ms)
         );
-        explanation.steps.push(step(now_ms + open.timeout_ms.saturating_sub(open.for_ms), text, true));
-        Some(explanation)
+
+        let steps = vec![
+            observed_step(now_ms.saturating_sub(open.for_ms), TimelineEventKind::Mark, start),
+            observed_step(now_ms, TimelineEventKind::Mark, state),
+            expected_step(now_ms + open.timeout_ms.saturating_sub(open.for_ms), TimelineEventKind::Mark, timeout),
+        ];
+        Some(explanation_of(format!("Why is a transaction of {id} still open?"), steps))
     }
 
     /// The consumers that read a partition from a follower, in a sentence for each follower.
     pub(super) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<CausalExplanationStep> {
-        let mut by_broker: BTreeMap<BrokerId, (Vec<String>, Option<String>)> = BTreeMap::new();
-        for reader in self.clients.follower_fetch_consumers(partition) {
-            let (names, rack) = by_broker.entry(reader.broker).or_default();
-            names.push(reader.client.to_string());
-            *rack = reader.rack;
+        let mut by_follower: BTreeMap<BrokerId, FollowerReaders> = BTreeMap::new();
+        for consumer in self.clients.follower_fetch_consumers(partition) {
+            let readers = by_follower.entry(consumer.broker).or_default();
+            readers.clients.push(consumer.client.to_string());
+            readers.rack = consumer.rack;
         }
-        let step = |(broker, (names, rack)): (BrokerId, (Vec<String>, Option<String>))| {
+
+        let mut steps = Vec::new();
+        for (broker, FollowerReaders { clients, rack }) in by_follower {
             let rack = rack.map(|rack| format!(" of rack {rack}")).unwrap_or_default();
-            let reads = if names.len() == 1 { "reads" } else { "read" };
-            let names = names.join(", ");
+            let reads = if clients.len() == 1 { "reads" } else { "read" };
+            let clients = clients.join(", ");
             let text =
-                format!("{names} {reads} {} from broker {broker}, the replica{rack} (client.rack).", partition.name);
-            CausalExplanationStep {
-                at_ms: self.time.at_ms,
-                kind: TimelineEventKind::GroupStable,
-                text,
-                expected: false,
-            }
-        };
-        by_broker.into_iter().map(step).collect()
+                format!("{clients} {reads} {} from broker {broker}, the replica{rack} (client.rack).", partition.name);
+            steps.push(self.present_step(TimelineEventKind::GroupStable, text));
+        }
+        steps
     }
 }

@@ -3,7 +3,7 @@
 //! Invariants: as in `explain`. The application's own work is invisible here, so it is named as the cause only if nothing
 //! else explains the lag.
 
-use super::Explainer;
+use super::{Explainer, explanation_of};
 use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, GroupState, PipelineApplication, PipelineBottleneck, TimelineEventKind,
@@ -19,112 +19,104 @@ fn format_number(value: u64) -> String {
 impl Explainer<'_> {
     pub(crate) fn explain_application(&self, name: &str) -> Option<CausalExplanation> {
         let pipelines = self.clients.pipeline_graph(0);
-        let one = pipelines.application(name)?;
-        let slow = pipelines.bottleneck.as_ref().filter(|slow| slow.application == one.name);
-        let question = match slow {
-            Some(slow) => format!("Why do records wait in {} for {name}?", slow.topic),
-            None if one.throttle_ms > 0 => format!("Why do brokers make {name} wait?"),
+        let application = pipelines.application(name)?;
+        let lag_steps: Vec<_> = application.groups.iter().flat_map(|group| self.lag_steps(group)).collect();
+        if !lag_steps.is_empty() {
+            return Some(explanation_of(format!("Why does {name} lag?"), lag_steps));
+        }
+
+        let bottleneck = pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == application.name);
+        let question = match bottleneck {
+            Some(bottleneck) => format!("Why do records wait in {} for {name}?", bottleneck.topic),
+            None if application.throttle_ms > 0 => format!("Why do brokers make {name} wait?"),
             None => format!("Does {name} keep up?"),
         };
-        let mut explanation = self.build_explanation(question, None, None);
-        explanation.steps.extend(one.groups.iter().flat_map(|group| self.lag_steps(group)));
-        if !explanation.steps.is_empty() {
-            explanation.question = format!("Why does {name} lag?");
-            return Some(explanation);
-        }
-        let now_ms = self.time.at_ms;
-        let mut add_step =
-            |kind, text| explanation.steps.push(CausalExplanationStep { at_ms: now_ms, kind, text, expected: false });
-        let is_explained = [
-            self.add_quota_steps(one, &mut add_step),
-            self.add_rebalance_steps(one, &mut add_step),
-            self.add_member_shortage_step(one, slow, &mut add_step),
-            add_slow_poll_step(one, &mut add_step),
-        ];
-        if let Some(PipelineBottleneck { takes_per_s, offered_per_s, waits, .. }) = slow {
-            if !is_explained.contains(&true) {
-                let text = "Its consumers poll regularly: processing is slower than records arrive.";
-                add_step(TimelineEventKind::GroupStable, text.to_owned());
-            }
-            let takes = format_number(*takes_per_s);
-            let offered = format_number(*offered_per_s);
-            let waits = format_number(*waits);
-            let text = format!("It takes {takes} records/s of {offered}, and {waits} wait.");
-            add_step(TimelineEventKind::HighWatermarkStalled, text);
-        } else if one.throttle_ms == 0 {
-            let waits = one.reads.iter().filter_map(|edge| edge.waits).sum::<u64>();
-            add_step(
-                TimelineEventKind::GroupStable,
-                format!("It keeps up: {} records wait for it.", format_number(waits)),
-            );
-        }
-        self.prepend_diagnoses(&mut explanation, |_| !one.writes.is_empty());
+
+        let mut explanation = explanation_of(question, self.throughput_steps(application, bottleneck));
+        // An application that writes also waits for slow disks and links.
+        self.insert_diagnoses(&mut explanation, |_| !application.writes.is_empty());
         Some(explanation)
     }
 
-    /// Adds the quota that it has used up.
-    fn add_quota_steps(&self, one: &PipelineApplication, add_step: &mut impl FnMut(TimelineEventKind, String)) -> bool {
-        if one.throttle_ms == 0 {
-            return false;
+    /// What slows an application, and whether it keeps up.
+    fn throughput_steps(
+        &self,
+        application: &PipelineApplication,
+        bottleneck: Option<&PipelineBottleneck>,
+    ) -> Vec<CausalExplanationStep> {
+        let mut steps = self.quota_steps(application);
+        steps.extend(application.groups.iter().filter_map(|group| self.rebalance_step(group)));
+        let long_pause = self.long_pause_step(application);
+        // Too few members do not explain why each of them is slow.
+        let is_explained = !steps.is_empty() || long_pause.is_some();
+        steps.extend(bottleneck.and_then(|bottleneck| self.member_shortage_step(application, bottleneck)));
+        steps.extend(long_pause);
+
+        if let Some(PipelineBottleneck { takes_per_s, offered_per_s, waits, .. }) = bottleneck {
+            if !is_explained {
+                let text = "Its consumers poll regularly: processing is slower than records arrive.";
+                steps.push(self.present_step(TimelineEventKind::GroupStable, text));
+            }
+            let takes = format_number(*takes_per_s);
+            let offered = format_number(*offered_per_s);
+            let text = format!("It takes {takes} records/s of {offered}, and {} wait.", format_number(*waits));
+            steps.push(self.present_step(TimelineEventKind::HighWatermarkStalled, text));
+        } else if application.throttle_ms == 0 {
+            let lag: u64 = application.reads.iter().filter_map(|edge| edge.waits).sum();
+            let text = format!("It keeps up: {} records wait for it.", format_number(lag));
+            steps.push(self.present_step(TimelineEventKind::GroupStable, text));
         }
-        if let Some(event) = self.events.newest_mentioning(TimelineEventKind::Throttled, &one.name) {
-            add_step(event.kind, format!("{}.", event.text()));
+        steps
+    }
+
+    /// The quota that it has used up, if there is one.
+    fn quota_steps(&self, application: &PipelineApplication) -> Vec<CausalExplanationStep> {
+        if application.throttle_ms == 0 {
+            return Vec::new();
         }
-        let wait = format_duration(one.throttle_ms);
-        add_step(
-            TimelineEventKind::Throttled,
-            format!("Brokers read nothing from it for up to {wait} after a request."),
+
+        let event = self.events.newest_mentioning(TimelineEventKind::Throttled, &application.name);
+        let quota = event.map(|event| format!("{}.", event.text()));
+        let effect = format!(
+            "Brokers read nothing from it for up to {} after a request.",
+            format_duration(application.throttle_ms)
         );
-        true
+        quota.into_iter().chain([effect]).map(|text| self.present_step(TimelineEventKind::Throttled, text)).collect()
     }
 
-    /// Adds its groups that read nothing now because they rebalance.
-    fn add_rebalance_steps(
-        &self,
-        one: &PipelineApplication,
-        add_step: &mut impl FnMut(TimelineEventKind, String),
-    ) -> bool {
-        let mut is_explained = false;
-        for group in &one.groups {
-            let Some(status) = self.groups.group_status(group, &self.clients.group_lookups()) else { continue };
-            let since = format_duration(self.time.at_ms.saturating_sub(status.since_ms));
-            let text = match status.state {
-                GroupState::Stable | GroupState::Empty => continue,
-                GroupState::NoCoordinator => format!("Its group {group} has no coordinator."),
-                _ => format!("Its group {group} has rebalanced for {since}: w on the Groups screen (4) says why."),
-            };
-            add_step(TimelineEventKind::GroupRebalances, text);
-            is_explained = true;
-        }
-        is_explained
+    /// That one of its groups rebalances, or has no coordinator.
+    fn rebalance_step(&self, group: &str) -> Option<CausalExplanationStep> {
+        let status = self.groups.group_status(group, &self.clients.group_lookups())?;
+        let since = format_duration(self.time.at_ms.saturating_sub(status.since_ms));
+
+        let text = match status.state {
+            GroupState::Stable | GroupState::Empty => return None,
+            GroupState::NoCoordinator => format!("Its group {group} has no coordinator."),
+            _ => format!("Its group {group} has rebalanced for {since}: w on the Groups screen (4) says why."),
+        };
+        Some(self.present_step(TimelineEventKind::GroupRebalances, text))
     }
 
-    /// Adds that it has fewer members than partitions.
-    fn add_member_shortage_step(
+    /// That it has fewer members than partitions.
+    fn member_shortage_step(
         &self,
-        one: &PipelineApplication,
-        slow: Option<&PipelineBottleneck>,
-        add_step: &mut impl FnMut(TimelineEventKind, String),
-    ) -> bool {
-        let Some(slow) = slow else { return false };
-        let partitions = self.image.topic_by_name(&slow.topic).map_or(0, |topic| topic.partitions.len());
-        if one.members == 0 || one.members >= partitions {
-            return false;
-        }
-        let subject =
-            if one.members == 1 { "One member reads".to_owned() } else { format!("{} members read", one.members) };
+        application: &PipelineApplication,
+        bottleneck: &PipelineBottleneck,
+    ) -> Option<CausalExplanationStep> {
+        let partitions = self.image.topic_by_name(&bottleneck.topic)?.partitions.len();
+        let subject = match application.members {
+            members if members == 0 || members >= partitions => return None,
+            1 => "One member reads".to_owned(),
+            members => format!("{members} members read"),
+        };
+
         let text = format!("{subject} {partitions} partitions: as many as {partitions} could share the work.");
-        add_step(TimelineEventKind::Mark, text);
-        false
+        Some(self.present_step(TimelineEventKind::Mark, text))
     }
-}
 
-fn add_slow_poll_step(one: &PipelineApplication, add_step: &mut impl FnMut(TimelineEventKind, String)) -> bool {
-    let is_long = one.pause_ms >= PAUSE_MS;
-    if is_long {
-        let text =
-            format!("A consumer took {} to process a fetch before its next poll.", format_duration(one.pause_ms));
-        add_step(TimelineEventKind::Suspended, text);
+    fn long_pause_step(&self, application: &PipelineApplication) -> Option<CausalExplanationStep> {
+        let pause = format_duration(application.pause_ms);
+        let text = format!("A consumer took {pause} to process a fetch before its next poll.");
+        (application.pause_ms >= PAUSE_MS).then(|| self.present_step(TimelineEventKind::Suspended, text))
     }
-    is_long
 }

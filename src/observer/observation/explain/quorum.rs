@@ -3,10 +3,15 @@
 //!
 //! Invariants: as in `explain`. A step is marked as observed or expected.
 
-use super::Explainer;
+use super::{Explainer, expected_step, observed_step};
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{CausalExplanation, CausalExplanationStep, QuorumOutage, TimelineEventKind, VoterAnswer};
+use kafkarium_view::{
+    CandidateVotes, CausalExplanation, CausalExplanationStep, QuorumOutage, TimelineEventKind, VoterAnswer,
+};
+
+/// The most candidates whose votes are listed.
+const CANDIDATES_MAX: usize = 2;
 
 impl Explainer<'_> {
     /// Why this controller was elected, or why there is none.
@@ -19,9 +24,10 @@ impl Explainer<'_> {
             (None, Some(_)) => (format!("Why did no candidate win epoch {}?", election.epoch), lost),
             (None, None) => ("Why is there no controller?".to_owned(), lost),
         };
+
         let mut explanation = self.build_explanation(question, from, None);
         explanation.steps.extend(self.election_steps(&election));
-        self.prepend_diagnoses(&mut explanation, |_| true);
+        self.insert_diagnoses(&mut explanation, |_| true);
         explanation
     }
 
@@ -29,85 +35,92 @@ impl Explainer<'_> {
     pub(super) fn dedicated_controllers_step(&self) -> Option<CausalExplanationStep> {
         let is_combined = !self.is_attached && self.brokers.iter().all(|node| !node.is_controller_only);
         self.quorum.quorum_outage().filter(|outage| is_combined && outage.up < outage.needed)?;
+
         // A data folder keeps its roles.
         let host = if self.setup.can.rewind { "--sim" } else { "--ephemeral" };
         let text = format!(
-            "These voters are brokers too. Production clusters avoid this with dedicated controllers: \
-             kafkarium up {host} --dedicated-controllers 3"
+            "The quorum was lost with the brokers, because they are its voters too. Production clusters avoid this with \
+             dedicated controllers: kafkarium up {host} --dedicated-controllers 3"
         );
-        Some(self.explanation_step_now(TimelineEventKind::ControllerLost, text))
+        Some(self.present_step(TimelineEventKind::ControllerLost, text))
     }
 
-    fn explanation_step_now(&self, kind: TimelineEventKind, text: String) -> CausalExplanationStep {
-        CausalExplanationStep { at_ms: self.time.at_ms, kind, text, expected: false }
+    /// That the quorum has no majority, if that is so, and the `effect` of that on the subject.
+    pub(super) fn no_majority_step(&self, effect: &str) -> Option<CausalExplanationStep> {
+        let QuorumOutage { voters, up, needed, .. } =
+            self.quorum.quorum_outage().filter(|election| election.reachable < election.needed)?;
+
+        let cause = match voters - up {
+            _ if up >= needed => "No majority of the quorum's voters can talk to each other".to_owned(),
+            _ if voters == 1 => "The quorum's only voter is down".to_owned(),
+            1 => format!("1 of the quorum's {voters} voters is down"),
+            down => format!("{down} of the quorum's {voters} voters are down"),
+        };
+        Some(self.present_step(TimelineEventKind::ControllerLost, format!("{cause}, so {effect}.")))
     }
 
+    /// The state of an election, and what happens next.
     fn election_steps(&self, election: &QuorumOutage) -> Vec<CausalExplanationStep> {
         let mut steps = Vec::new();
         let QuorumOutage { voters, needed, up, reachable, .. } = election;
+
         if reachable < needed {
-            let subject = if up < needed {
-                format!("{up} of {voters} voters run")
-            } else {
-                format!("No more than {reachable} of {voters} voters can talk to each other")
+            let subject = match up {
+                _ if up >= needed => format!("No more than {reachable} of {voters} voters can talk to each other"),
+                1 => format!("1 of {voters} voters runs"),
+                _ => format!("{up} of {voters} voters run"),
             };
             let text =
                 format!("{subject}, and a majority is {needed}: no controller is elected, and no metadata changes.");
-            steps.push(self.explanation_step_now(TimelineEventKind::ControllerLost, text));
+            steps.push(self.present_step(TimelineEventKind::ControllerLost, text));
         }
         if let Some(split) = &election.split {
-            let votes_text: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
+            let tally: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
             let text =
-                format!("Each voter votes once an epoch. In this one: {}; {needed} are needed.", votes_text.join(", "));
-            steps.push(self.explanation_step_now(TimelineEventKind::ControllerLost, text));
+                format!("Each voter votes once an epoch. In this one: {}; {needed} are needed.", tally.join(", "));
+            steps.push(self.present_step(TimelineEventKind::ControllerLost, text));
         }
-        for ballot in self
-            .quorum
-            .votes_by_candidate(&self.brokers.voters(self.image))
-            .iter()
-            .filter(|ballot| !ballot.is_won)
-            .take(2)
-        {
-            let refused = ballot.votes.iter().filter_map(|(voter, vote)| match vote {
-                VoterAnswer::Refused(reason) => Some(format!("{voter} refuses: {reason}")),
-                VoterAnswer::Silent(reason) => Some(format!("{voter} does not answer: {reason}")),
-                VoterAnswer::Granted | VoterAnswer::Requested | VoterAnswer::Unknown => None,
-            });
-            let refused: Vec<String> = refused.collect();
-            let what = if ballot.is_pre_vote { "asks for pre-votes in" } else { "is a candidate in" };
-            let mut text = format!(
-                "{:#} {what} epoch {} and has {} of {needed} votes.",
-                self.brokers.name_of(ballot.candidate),
-                ballot.epoch,
-                ballot.granted_count()
-            );
-            if !refused.is_empty() {
-                text.push_str(&format!(" {}.", refused.join("; ")));
-            }
-            steps.push(self.explanation_step_now(TimelineEventKind::CandidateStands, text));
-        }
-        let expected = |at_ms, text| CausalExplanationStep {
-            at_ms,
-            kind: TimelineEventKind::CandidateStands,
-            text,
-            expected: true,
-        };
+
+        let ballots = self.quorum.votes_by_candidate(&self.brokers.voters(self.image));
+        let open_ballots = ballots.iter().filter(|ballot| !ballot.is_won).take(CANDIDATES_MAX);
+        steps.extend(open_ballots.map(|ballot| self.candidate_step(ballot, *needed)));
+
+        let expected = |at_ms, text: String| expected_step(at_ms, TimelineEventKind::CandidateStands, text);
         if let Some((leader, Some(at_ms))) = election.cut_off {
-            let text = format!("If nothing changes, {leader} resigns: a majority has not fetched from it.");
-            steps.push(expected(at_ms, text));
+            steps.push(expected(
+                at_ms,
+                format!("If nothing changes, {leader} resigns: a majority has not fetched from it."),
+            ));
         }
-        match election.next {
-            Some((broker, at_ms)) if reachable >= needed => {
-                let text = format!("If no candidate wins before, {broker} asks for votes next.");
-                steps.push(expected(at_ms, text));
-            }
-            _ if reachable < needed => {
-                let text = "A controller is elected as soon as a majority of the voters runs and can talk.".to_owned();
-                steps.push(expected(self.time.at_ms, text));
-            }
-            _ => {}
+        if reachable < needed {
+            let text = "A controller is elected as soon as a majority of the voters runs and can talk.".to_owned();
+            steps.push(expected(self.time.at_ms, text));
+        } else if let Some((broker, at_ms)) = election.next {
+            steps.push(expected(at_ms, format!("If no candidate wins before, {broker} asks for votes next.")));
         }
         steps
+    }
+
+    /// The votes of a candidate, and why it lacks the others.
+    fn candidate_step(&self, ballot: &CandidateVotes, needed: usize) -> CausalExplanationStep {
+        let candidate = self.brokers.name_of(ballot.candidate);
+        let role = if ballot.is_pre_vote { "asks for pre-votes in" } else { "is a candidate in" };
+        let mut text = format!(
+            "{candidate:#} {role} epoch {} and has {} of {needed} votes.",
+            ballot.epoch,
+            ballot.granted_count()
+        );
+
+        let refusal = |(voter, answer): &(BrokerId, VoterAnswer)| match answer {
+            VoterAnswer::Refused(reason) => Some(format!("{voter} refuses: {reason}")),
+            VoterAnswer::Silent(reason) => Some(format!("{voter} does not answer: {reason}")),
+            VoterAnswer::Granted | VoterAnswer::Requested | VoterAnswer::Unknown => None,
+        };
+        let refusals: Vec<String> = ballot.votes.iter().filter_map(refusal).collect();
+        if !refusals.is_empty() {
+            text.push_str(&format!(" {}.", refusals.join("; ")));
+        }
+        self.present_step(TimelineEventKind::CandidateStands, text)
     }
 
     fn explain_controller(&self) -> CausalExplanation {
@@ -118,23 +131,18 @@ impl Explainer<'_> {
                 None,
             );
         };
-        let mut explanation = self.build_explanation(
-            format!("Why is {controller} the controller?"),
-            self.controller.history().election_event(),
-            None,
-        );
+
+        let history = self.controller.history();
+        let question = format!("Why is {controller} the controller?");
+        let mut explanation = self.build_explanation(question, history.election_event(), None);
+
         let ballots = self.quorum.votes_by_candidate(&self.brokers.voters(self.image));
         if let Some(won) = ballots.iter().find(|ballot| ballot.candidate == controller) {
-            let granted = won.votes.iter().filter(|(_, vote)| *vote == VoterAnswer::Granted).map(|(voter, _)| *voter);
-            let granted: Vec<BrokerId> = granted.collect();
-            let text = format!("It has the votes of {} in epoch {}.", join_ids(&granted), won.epoch);
-            let at_ms = self.controller.history().led_since_ms(controller).unwrap_or(self.time.at_ms);
-            explanation.steps.push(CausalExplanationStep {
-                at_ms,
-                kind: TimelineEventKind::ControllerElected,
-                text,
-                expected: false,
-            });
+            let granted = won.votes.iter().filter(|(_, answer)| *answer == VoterAnswer::Granted);
+            let voters: Vec<BrokerId> = granted.map(|(voter, _)| *voter).collect();
+            let text = format!("It has the votes of {} in epoch {}.", join_ids(&voters), won.epoch);
+            let at_ms = history.led_since_ms(controller).unwrap_or(self.time.at_ms);
+            explanation.steps.push(observed_step(at_ms, TimelineEventKind::ControllerElected, text));
         }
         explanation
     }

@@ -10,6 +10,7 @@ pub(super) mod detail;
 mod detail_view;
 pub(super) mod elections;
 mod failover_counts;
+mod min_isr;
 pub(super) mod partition;
 pub(super) mod ranked_set;
 mod topic_tree;
@@ -210,6 +211,8 @@ struct PartitionCountsAndRankings {
     shares: BTreeMap<BrokerId, BrokerPartitionCounts>,
     totals: PartitionHealthCounts,
     under_replicated: u32,
+    #[serde(default)]
+    below_min_isr: min_isr::BelowMinIsrCounts,
     /// All partitions that are not healthy, worst first.
     #[serde(with = "crate::once")]
     attention: Arc<BTreeSet<(PartitionSeverity, bool, PartitionName)>>,
@@ -261,6 +264,7 @@ impl PartitionCountsAndRankings {
             };
         }
 
+        self.below_min_isr.add_or_remove(partition, add);
         self.topics.add_or_remove_partition(&partition.name.topic, counted, add);
         if self.listing.matches_filter(&partition.name) {
             if add { self.listing.add(partition) } else { self.listing.remove(partition) }
@@ -313,6 +317,11 @@ impl ObservedPartitions {
 
     pub(super) fn len(&self) -> usize {
         self.map.len()
+    }
+
+    /// How often an attached cluster is asked for offsets, in milliseconds; 0 if every report has new ones.
+    pub(super) fn poll_period_ms(&self) -> u64 {
+        self.poll_period_ms
     }
 
     pub(super) fn health_counts(&self) -> PartitionHealthCounts {
@@ -577,9 +586,12 @@ impl ObservedPartitions {
             .filter_map(describe)
             .filter(|one| seen.insert((one.name.is_internal(), one.candidates.eligible.clone())));
 
-        let others = [PartitionSeverity::Stalled, PartitionSeverity::MissingCopy]
-            .into_iter()
-            .flat_map(|severity| first(severity, false, 1));
+        // A partition below `min.insync.replicas` has findings of its own.
+        let waits_for_isr = |(.., name): &&(PartitionSeverity, bool, PartitionName)| {
+            self.by_name(&name.topic, name.partition).is_some_and(|one| one.counted.below_min_isr.is_none())
+        };
+        let stalled = first(PartitionSeverity::Stalled, false, SEARCHED_MAX).find(waits_for_isr);
+        let others = stalled.into_iter().chain(first(PartitionSeverity::MissingCopy, false, 1));
         distinct.take(LEADERLESS_MAX).chain(others.filter_map(describe)).collect()
     }
 

@@ -134,6 +134,9 @@ pub(crate) struct PartitionTotalsContribution {
     pub(crate) bytes: u64,
     /// During a reassignment: the bytes that its new replicas have, and that they will have.
     pub(crate) moving: Option<(u64, u64)>,
+    /// While its leader has fewer in-sync replicas than `min.insync.replicas`: the offsets above the high watermark.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) below_min_isr: Option<u64>,
 }
 
 /// The observed state of one partition: the controller's decision and the latest report of each replica.
@@ -441,8 +444,24 @@ impl ObservedPartition {
             behind_max: replicas.iter().map(|replica| replica.lag).max().unwrap_or(0),
             bytes: self.size_bytes(),
             moving: self.reassignment_progress(),
+            below_min_isr: leader.filter(|_| self.is_below_min_isr()).map(|leader| self.uncommitted_offsets(leader)),
             replicas,
         }
+    }
+
+    /// The replicas outside the ISR.
+    pub(crate) fn out_of_sync(&self) -> Vec<BrokerId> {
+        self.state.replicas.iter().copied().filter(|id| !self.state.isr.contains(id)).collect()
+    }
+
+    fn is_below_min_isr(&self) -> bool {
+        self.state.isr.len() < self.state.replicas.len().min(self.min_isr as usize)
+    }
+
+    /// The offsets between the high watermark and the log end in the last report of a replica.
+    fn uncommitted_offsets(&self, broker: BrokerId) -> u64 {
+        self.replica_report(broker)
+            .map_or(0, |report| u64::try_from(report.log_end - report.high_watermark).unwrap_or(0))
     }
 
     /// During a reassignment: the bytes that its new replicas have, and that they will have.
@@ -599,9 +618,9 @@ impl ObservedPartition {
 
     /// What happens to a write with `acks=all`.
     pub(crate) fn write_state(&self, brokers: &ObservedBrokers) -> PartitionWriteState {
-        let ObservedPartition { state, min_isr, counted, .. } = self;
+        let ObservedPartition { min_isr, counted, .. } = self;
         let Some(leader) = counted.leader else { return PartitionWriteState::NoLeader };
-        if state.isr.len() < state.replicas.len().min(*min_isr as usize) {
+        if self.is_below_min_isr() {
             PartitionWriteState::NotEnoughReplicas
         } else if brokers.get(leader).is_some_and(ObservedBroker::has_full_disk) {
             PartitionWriteState::DiskFull

@@ -1,8 +1,6 @@
 //! The headline of a healthy cluster: its load. A fault without a symptom does not change it.
 
-use crate::headline::sentence::{
-    HeadlineSeverity, StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
-};
+use crate::headline::sentence::{StatusHeadline, key_hint_span, new_headline, plain_span, strong_span};
 use crate::numbers::{format_count, pluralize};
 use kafkarium_view::{BrokerId, BrokerState, ClusterView, ExplanationSubject};
 
@@ -24,7 +22,6 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
     if let Some(back) = rejoined_broker_without_leadership(view) {
         return new_headline(
             "HEALTHY",
-            HeadlineSeverity::Good,
             [
                 vec![strong_span(format!("All in sync. Broker {back} is back and leads none."))],
                 vec![
@@ -47,11 +44,10 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
         let is_measured = view.host.attached.is_none() || view.at_ms >= MEASURED_MS;
         let writes = if is_measured { "No records arrive now." } else { "" };
         let sentence = vec![strong_span(format!("{partitions}, all replicas in sync. ")), plain_span(writes)];
-        return new_headline("HEALTHY", HeadlineSeverity::Good, [sentence.clone(), sentence.clone(), sentence]);
+        return new_headline("HEALTHY", [sentence.clone(), sentence.clone(), sentence]);
     }
     new_headline(
         "HEALTHY",
-        HeadlineSeverity::Good,
         [
             vec![plain_span(format!("{partitions} in sync, {rate} records/s in."))],
             vec![plain_span(format!("{partitions}, all replicas in sync. {rate} records/s in."))],

@@ -1,57 +1,21 @@
-//! Headlines about groups: on the Groups screen the state of the selected group, and on every screen a group that makes
-//! no progress.
+//! The words of headlines about groups: the rebalance of the selected group, and a group that makes no progress.
 //!
-//! Invariants: as in the module above. For a group without problems the cluster's headline is shown.
-//!
-//! Not here: more important headlines (no broker runs, lost records).
+//! Not here: which headline is shown, and its colour (`headline`).
 
-use crate::headline::sentence::{
-    HeadlineSeverity, StatusHeadline, new_headline, plain_span, strong_span, waiting_span,
-};
+use crate::headline::sentence::{StatusHeadline, new_headline, plain_span, strong_span, waiting_span};
 use crate::numbers::{format_duration, pluralize};
 use kafkarium_view::{ClusterView, ExplanationSubject, GroupDetail, GroupState, StuckGroup};
 
-/// A transaction that is open longer is worth a headline, in milliseconds.
-const LONG_TRANSACTION_MS: u64 = 10_000;
-
-/// Returns a headline if a transaction has been open for a long time.
-pub(crate) fn long_transaction_headline(view: &ClusterView) -> Option<StatusHeadline> {
-    let groups = view.groups.as_ref()?;
-    let (row, open) =
-        groups.transactions.iter().find_map(|row| Some((row, row.open.filter(|open| !open.is_ending)?)))?;
-    if open.for_ms < LONG_TRANSACTION_MS {
-        return None;
-    }
-    let since = format!("{} has had a transaction open for {}. ", row.id, format_duration(open.for_ms));
-    let left = format_duration(open.timeout_ms.saturating_sub(open.for_ms) / 1_000 * 1_000);
-    let waits_for =
-        format!("Consumers with read_committed wait in {}.", pluralize(open.partitions as u64, "partition"));
-    Some(
-        new_headline(
-            "OPEN TRANSACTION",
-            HeadlineSeverity::Notice,
-            [
-                vec![waiting_span(since.clone())],
-                vec![waiting_span(since.clone()), plain_span("Consumers with read_committed wait.")],
-                vec![waiting_span(since), plain_span(format!("{waits_for} In {left} it is aborted."))],
-            ],
-        )
-        .with_explanation_subject(ExplanationSubject::Transaction(row.id.clone())),
-    )
-}
-
-/// The state of the visible group, if it is worth a headline.
-pub(crate) fn selected_group_headline(view: &ClusterView) -> Option<StatusHeadline> {
+/// The rebalance of the selected group, if it has one.
+pub(crate) fn rebalance_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let group = view.groups.as_ref()?.detail.as_deref()?;
-    let state_headline = match group.state {
-        GroupState::NoCoordinator => no_coordinator_headline(group),
+    let headline = match group.state {
         GroupState::Preparing => preparing_rebalance_headline(view, group),
         GroupState::Completing => completing_rebalance_headline(group),
         GroupState::Assigning | GroupState::Reconciling => reconciling_headline(group),
-        GroupState::Stable => stuck_group_headline(&group.stuck_summary(view.at_ms)?),
-        GroupState::Empty => return None,
+        GroupState::Stable | GroupState::Empty | GroupState::NoCoordinator => return None,
     };
-    Some(state_headline.with_explanation_subject(ExplanationSubject::Group(group.name.clone())))
+    Some(headline.with_explanation_subject(ExplanationSubject::Group(group.name.clone())))
 }
 
 /// Members with heartbeats may still read nothing: a fetch from a leader that is cut off returns no record and no error.
@@ -59,43 +23,15 @@ pub(crate) fn stuck_group_headline(stuck: &StuckGroup) -> StatusHeadline {
     let StuckGroup { name, partition, partitions, .. } = stuck;
     let ago = format_duration(stuck.stalled_ms);
     let behind = pluralize(stuck.behind, "record");
-    let more = if *partitions > 1 { format!(" and {} more", partitions - 1) } else { String::new() };
-    new_headline(
-        "COMMITS NOTHING",
-        HeadlineSeverity::Notice,
-        [
-            vec![waiting_span(format!("{name} has committed nothing for {ago}."))],
-            vec![
-                waiting_span(format!("{name} has committed nothing in {partition} for {ago}. ")),
-                plain_span(format!("{behind} wait.")),
-            ],
-            vec![
-                waiting_span(format!("{name} has committed nothing in {partition}{more} for {ago}, {behind} wait. ")),
-                plain_span("Its member is slow, stuck, or gets none."),
-            ],
-        ],
-    )
-}
+    let place = if *partitions > 1 { pluralize(*partitions as u64, "partition") } else { partition.to_string() };
 
-fn no_coordinator_headline(group: &GroupDetail) -> StatusHeadline {
-    let name = &group.name;
-    let broker = group.coordinator;
-    let lost = format!("{name} lost its coordinator with broker {broker}.");
-    new_headline(
-        "NO COORDINATOR",
-        HeadlineSeverity::Bad,
-        [
-            vec![strong_span(lost.clone())],
-            vec![strong_span(lost.clone()), plain_span(" Its members keep reading, and cannot commit.")],
-            vec![
-                strong_span(lost),
-                plain_span(
-                    " Its members keep reading and cannot commit, until another broker leads its partition of \
-                     __consumer_offsets.",
-                ),
-            ],
-        ],
-    )
+    let short = vec![waiting_span(format!("{name} has committed nothing for {ago}."))];
+    let medium = vec![
+        waiting_span(format!("{name} has committed nothing in {place} for {ago}. ")),
+        plain_span(format!("Its lag is {behind}.")),
+    ];
+    let long = [medium.clone(), vec![plain_span(" A member is slow, stuck, or gets none.")]].concat();
+    new_headline("COMMITS NOTHING", [short, medium, long])
 }
 
 /// The cause of the rebalance, with short member ids as on the screen.
@@ -120,7 +56,6 @@ fn preparing_rebalance_headline(view: &ClusterView, group: &GroupDetail) -> Stat
     let cause = rebalance_cause(group);
     new_headline(
         "REBALANCING",
-        HeadlineSeverity::Notice,
         [
             vec![strong_span(format!("{name} rebalances: ")), waiting_span(format!("{joined} of {all} joined."))],
             vec![
@@ -141,7 +76,6 @@ fn completing_rebalance_headline(group: &GroupDetail) -> StatusHeadline {
     let members = pluralize(group.members.len() as u64, "member");
     new_headline(
         "REBALANCING",
-        HeadlineSeverity::Notice,
         [
             vec![strong_span(format!("{name} rebalances: ")), waiting_span("its leader assigns.")],
             vec![
@@ -164,7 +98,6 @@ fn reconciling_headline(group: &GroupDetail) -> StatusHeadline {
     let are = if awaited == 1 { "is" } else { "are" };
     new_headline(
         "REBALANCING",
-        HeadlineSeverity::Notice,
         [
             vec![strong_span(format!("{name}: ")), waiting_span(format!("{partitions} on the way."))],
             vec![

@@ -47,7 +47,6 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     on_move: update::on_move,
     on_click: update::on_click,
     on_wheel: update::on_wheel,
-    headline: headline::long_transaction_headline,
     draw: view::draw,
     draw_hints: view::draw_hints,
     ..super::DEFAULTS

@@ -1,12 +1,11 @@
 //! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote, an election; on the
 //! Quorum screen also the healthy state.
 
-use crate::headline::sentence::{
-    HeadlineSeverity, StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
-};
-use crate::numbers::{format_duration, pluralize};
+use crate::headline::sentence::{StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span};
+use crate::numbers::format_duration;
+use kafkarium_base::format::capitalize;
 use kafkarium_view::{
-    BrokerId, ClusterView, ExplanationSubject, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState,
+    BrokerId, ClusterView, ExplanationSubject, PartitionSeverity, QuorumMemberView, QuorumOutage, QuorumState,
 };
 
 /// How long the headline reports an election.
@@ -31,42 +30,24 @@ pub(crate) fn problem_headline(
 
 fn quorum_lost_headline(view: &ClusterView, election: &QuorumOutage, ago: &str) -> StatusHeadline {
     let QuorumOutage { up, voters, needed, reachable, .. } = election;
-    let (have, short, word) = if up < needed {
-        (up, "up", if *up == 1 { "is up" } else { "are up" })
-    } else {
-        (reachable, "connected", "can talk to each other")
+    let votes = match (up, voters) {
+        (0, 1) => "the only voter is down".to_owned(),
+        (0, _) => format!("all {voters} voters are down"),
+        (1, _) if up < needed => format!("only 1 of {voters} voters is up, and {needed} are needed"),
+        _ if up < needed => format!("only {up} of {voters} voters are up, and {needed} are needed"),
+        _ if *reachable <= 1 => "the voters cannot reach each other".to_owned(),
+        _ => format!("only {reachable} of {voters} voters are connected, and {needed} are needed"),
     };
-    let votes = match voters {
-        1 => "the only voter is down".to_owned(),
-        _ => format!("{have} of {voters} voters {word} and {needed} are needed"),
-    };
-    let leaderless = pluralize(u64::from(view.user_totals().no_leader), "partition");
-    let (gone, consequence) = match view.user_totals().no_leader {
-        0 => (
-            "Nothing can be elected or changed.".to_owned(),
-            "Leaders serve; nothing can be elected or changed.".to_owned(),
-        ),
-        1 => (
-            "1 partition has no leader, and gets none.".to_owned(),
-            "1 partition has no leader, and no controller can elect one.".to_owned(),
-        ),
-        _ => (
-            format!("{leaderless} have no leader, and get none."),
-            format!("{leaderless} have no leader, and no controller can elect one."),
-        ),
-    };
-    new_headline(
-        "NO CONTROLLER",
-        HeadlineSeverity::Bad,
-        [
-            vec![error_span(format!("{have} of {voters} voters {short}, {needed} needed"))],
-            vec![
-                error_span(if *up == 0 { "No voter is up. ".to_owned() } else { format!("Only {votes}. ") }),
-                plain_span(gone),
-            ],
-            vec![error_span(format!("No controller for {ago}: {votes}. ")), plain_span(consequence)],
-        ],
-    )
+
+    let leaderless = view.partition_count(PartitionSeverity::NoLeader).shortened();
+    let consequence = plain_span(match leaderless.is_zero() {
+        true => " Nothing can be elected or changed.".to_owned(),
+        false => format!(" {} no leader.", leaderless.with_verb("has", "have")),
+    });
+
+    let short = error_span(format!("{}.", capitalize(&votes)));
+    let long = vec![error_span(format!("There has been no controller for {ago}: {votes}.")), consequence.clone()];
+    new_headline("NO CONTROLLER", [vec![short.clone()], vec![short, consequence], long])
 }
 
 fn isolated_leader_headline(
@@ -82,7 +63,6 @@ fn isolated_leader_headline(
     let Some((broker, votes, _)) = election.candidates.iter().find(|(broker, ..)| *broker != leader) else {
         return new_headline(
             "CUT OFF",
-            HeadlineSeverity::Bad,
             [
                 vec![error_span(format!("Controller {leader} reaches no majority of voters."))],
                 vec![
@@ -108,7 +88,6 @@ fn isolated_leader_headline(
     };
     new_headline(
         "ELECTION",
-        HeadlineSeverity::Election,
         [
             vec![strong_span(format!("{leader} is cut off; {broker} has {votes} of {needed} votes."))],
             vec![
@@ -141,7 +120,6 @@ fn split_vote_headline(view: &ClusterView, election: &QuorumOutage, split: &[(Br
     };
     new_headline(
         "SPLIT VOTE",
-        HeadlineSeverity::Election,
         [
             vec![strong_span(format!("Epoch {epoch}: votes split {}, no winner.", score.join(" to ")))],
             vec![
@@ -166,7 +144,6 @@ fn election_headline(election: &QuorumOutage, ago: &str) -> StatusHeadline {
     let own = if votes == 1 { "with its own vote".to_owned() } else { format!("with {votes} votes") };
     new_headline(
         "ELECTION",
-        HeadlineSeverity::Election,
         [
             vec![strong_span(format!("Voter {broker} is a candidate in epoch {epoch}: {votes} of {needed}."))],
             vec![
@@ -176,8 +153,7 @@ fn election_headline(election: &QuorumOutage, ago: &str) -> StatusHeadline {
             vec![
                 strong_span(format!("No controller for {ago}. ")),
                 plain_span(format!("Voter {broker} {stands} epoch {epoch} {own}; ")),
-                waiting_span(format!("{makes}. ")),
-                plain_span("Leaders serve."),
+                waiting_span(format!("{makes}.")),
             ],
         ],
     )
@@ -186,18 +162,12 @@ fn election_headline(election: &QuorumOutage, ago: &str) -> StatusHeadline {
 fn no_controller_headline(ago: &str) -> StatusHeadline {
     new_headline(
         "ELECTION",
-        HeadlineSeverity::Election,
         [
             vec![strong_span(format!("No controller for {ago}; the voters elect one."))],
+            vec![strong_span(format!("No controller for {ago}. ")), plain_span("The voters elect a new one.")],
             vec![
                 strong_span(format!("No controller for {ago}. ")),
-                plain_span("The voters elect a new one. Leaders serve meanwhile."),
-            ],
-            vec![
-                strong_span(format!("No controller for {ago}. ")),
-                plain_span(
-                    "The voters elect a new one. Leaders serve meanwhile, but no partition can get a new leader.",
-                ),
+                plain_span("The voters elect a new one. Until then, no partition can get a new leader."),
             ],
         ],
     )
@@ -222,16 +192,15 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
             format!("Before it {} led.", before.leader),
             format!("Voter {} led before and had lost the majority.", before.leader),
         ),
-        _ => (format!("It took {gap}."), format!("There was no controller for {gap}: changes waited, data flowed on.")),
+        _ => (format!("It took {gap}."), format!("There was no controller for {gap}, so changes had to wait.")),
     };
     let votes = quorum.ballots.iter().find(|ballot| ballot.is_won && ballot.epoch == epoch);
     let votes = votes.map_or_else(String::new, |ballot| {
         let granted = ballot.granted_count();
         format!(" with {granted} of {} votes", ballot.votes.len())
     });
-    Some(new_headline(
+    let headline = new_headline(
         "ELECTED",
-        HeadlineSeverity::Election,
         [
             vec![strong_span(format!("Voter {leader} has led epoch {epoch} for {ago}."))],
             vec![
@@ -243,35 +212,8 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
                 plain_span(gap),
             ],
         ],
-    ))
-}
-
-/// On the Quorum screen: one more voter must not fail.
-pub(crate) fn no_spare_voter_headline(view: &ClusterView) -> Option<StatusHeadline> {
-    let quorum = view.quorum.as_ref()?;
-    let voters = || quorum.replicas.iter().filter(|replica| replica.is_voter);
-    let all = voters().count();
-    let up = voters().filter(|replica| replica.reach == QuorumReachability::Majority).count();
-    if all < 3 || up != quorum.needed {
-        return None;
-    }
-    let missing = voters().find(|replica| replica.reach != QuorumReachability::Majority).map(|replica| replica.broker);
-    let fine = format!("{up} of {all} voters are up and connected, just a majority");
-    Some(
-        new_headline(
-            "NO SPARE VOTER",
-            HeadlineSeverity::Notice,
-            [
-                vec![waiting_span(format!("{up} of {all} voters: one more loss stops it."))],
-                vec![strong_span(format!("{fine}. ")), waiting_span("One more loss stops every change.")],
-                vec![
-                    strong_span(format!("{fine}. ")),
-                    waiting_span("One more loss, and nothing can be elected or changed."),
-                ],
-            ],
-        )
-        .with_explanation_subject(missing.map_or(ExplanationSubject::Quorum, ExplanationSubject::Broker)),
-    )
+    );
+    Some(headline.with_explanation_subject(ExplanationSubject::Quorum))
 }
 
 /// On the Quorum screen, when nothing is wrong.
@@ -290,7 +232,6 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
     let may = if spare == 1 { "1 may fail".to_owned() } else { format!("{spare} may fail") };
     let healthy_headline = new_headline(
         "QUORUM",
-        HeadlineSeverity::Good,
         [
             vec![strong_span(format!("{leader} is the controller, epoch {epoch}, for {since}."))],
             vec![

@@ -3,9 +3,7 @@
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 
 use super::view::in_flight_messages;
-use crate::headline::sentence::{
-    HeadlineSeverity, StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
-};
+use crate::headline::sentence::{StatusHeadline, key_hint_span, new_headline, plain_span, strong_span};
 use crate::numbers::{format_duration, pluralize};
 use kafkarium_view::{ClusterView, NetworkMessageState, NetworkMessagesView, ViewTimeMode};
 
@@ -21,7 +19,6 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
         let long = "Time is paused, and no message shown is in flight. ";
         return Some(new_headline(
             "STEP",
-            HeadlineSeverity::Notice,
             [
                 vec![strong_span("Paused, nothing in flight. "), key_hint_span(". steps.")],
                 vec![
@@ -36,7 +33,6 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
     if next.state == NetworkMessageState::Held {
         return Some(new_headline(
             "STEP",
-            HeadlineSeverity::Notice,
             [
                 vec![strong_span(format!("Links hold {many}. ")), key_hint_span("x releases.")],
                 vec![
@@ -53,7 +49,6 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
     }
     Some(new_headline(
         "STEP",
-        HeadlineSeverity::Notice,
         [
             vec![strong_span(format!("{many} in flight. ")), key_hint_span(format!(". delivers {what}."))],
             vec![
@@ -81,7 +76,6 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let stops = if view.host.can.step { "b stops it at the next such message, " } else { "" };
     Some(new_headline(
         "MESSAGES",
-        HeadlineSeverity::Good,
         [
             vec![strong_span(format!("{many} in {span}, {losses}."))],
             vec![strong_span(format!("{many} in the last {span}, {losses}. ")), key_hint_span("Space stops them.")],

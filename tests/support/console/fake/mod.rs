@@ -564,7 +564,7 @@ impl ConsoleBackend for FakeCluster {
             return Arc::new(self.view_at(at_ms, request));
         }
         let detail = request.partition_detail.as_ref();
-        let view = ClusterView {
+        let mut view = ClusterView {
             at_ms: NOW_MS,
             wall_ms: WALL_MS,
             recorded: self.has_recording.then(|| recording_range(None)),
@@ -611,6 +611,10 @@ impl ConsoleBackend for FakeCluster {
             brokers,
             ..ClusterView::default()
         };
+        let oldest = view.groups.as_ref().and_then(|groups| groups.transactions.first());
+        view.health.long_transaction = oldest.and_then(|row| {
+            Some(kafkarium_view::LongTransaction { id: Arc::clone(&row.id), open: row.open?, transaction_count: 1 })
+        });
         Arc::new(match &self.attached {
             Some(attached) => attached::as_attached(view, attached),
             None => view,

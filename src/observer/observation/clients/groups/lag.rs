@@ -209,6 +209,7 @@ impl ObservedGroup {
             self.histories.entry(partition).or_insert_with(empty).push(at_ms, sample);
         }
         self.deleted_unread = self.count_deleted_unread(context);
+        self.check_commits_ahead(at_ms, context);
 
         // A trend takes seconds to see, so the histories are not checked each time.
         let slot = at_ms / PARTITION_SAMPLE_MS;

@@ -6,6 +6,7 @@
 //! Not here: log end offsets, which belong to the partitions and are passed in.
 
 mod commits;
+mod commits_ahead;
 mod lag;
 mod summary;
 
@@ -28,7 +29,7 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::telemetry::ClientMetrics;
 use kafkarium_view::{
     GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsScreenData,
-    GroupsViewParameters, PartitionName, RebalanceOutcome, StuckGroup,
+    GroupsViewParameters, GroupsWithoutCoordinator, PartitionName, RebalanceOutcome, StuckGroup,
 };
 use lag::LagSample;
 use serde::{Deserialize, Serialize};
@@ -98,6 +99,8 @@ struct ObservedGroup {
     /// The records between its committed offsets and the starts of the logs.
     #[serde(default)]
     deleted_unread: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    ahead: Option<commits_ahead::CommitAhead>,
     /// When it last changed its state or its offsets; `None`: not since it is observed.
     #[serde(default)]
     active_ms: Option<u64>,
@@ -372,6 +375,18 @@ impl ObservedGroups {
         self.known.values().map(|known| known.pipeline_input(now_ms, context)).collect()
     }
 
+    /// The groups that have no coordinator now.
+    pub(crate) fn without_coordinator(&self, context: &dyn ObservedGroupLookups) -> Option<GroupsWithoutCoordinator> {
+        let all = self.known.values().filter(|known| known.current_state(context) == GroupState::NoCoordinator);
+        let group_count = all.clone().count();
+        let example = all.min_by_key(|known| known.snapshot.members.is_empty())?;
+        Some(GroupsWithoutCoordinator {
+            group: Arc::clone(&example.snapshot.group),
+            coordinator: example.coordinator,
+            group_count,
+        })
+    }
+
     /// Whether a group has a lag, as far as it is known.
     pub(crate) fn has_lag(&self) -> bool {
         self.known.values().any(|known| known.lag > Some(0))
@@ -452,6 +467,7 @@ impl ObservedGroup {
             is_lag_growing: false,
             behind_ms: None,
             deleted_unread: 0,
+            ahead: None,
             active_ms: None,
             checked_at: 0,
             measured_ms: None,

@@ -1,0 +1,75 @@
+//! Finds groups whose committed offset is beyond the end of a log, as after an unclean election.
+//!
+//! Invariant: a commit can be newer than the last report of its partition. So it counts only once it has stayed ahead for as long as a
+//! new report takes.
+
+use super::{ObservedGroup, ObservedGroupLookups, ObservedGroups};
+use kafkarium_view::{CommitBeyondLogEnd, PartitionName};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The most groups that are reported.
+const GROUPS_MAX: usize = 8;
+
+/// The committed offset of a group that is furthest beyond a high watermark.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct CommitAhead {
+    partition: PartitionName,
+    committed: i64,
+    since_ms: u64,
+}
+
+impl ObservedGroup {
+    /// Compares its committed offsets with the high watermarks.
+    pub(super) fn check_commits_ahead(&mut self, at_ms: u64, context: &dyn ObservedGroupLookups) {
+        let furthest = self.commits_beyond(|topic, number| context.high_watermark(topic, number));
+        self.ahead = furthest.map(|CommitBeyondLogEnd { partition, committed, .. }| {
+            let same = self.ahead.as_ref().filter(|known| known.partition == partition && known.committed == committed);
+            CommitAhead { since_ms: same.map_or(at_ms, |known| known.since_ms), partition, committed }
+        });
+    }
+
+    /// The commit that is furthest beyond the `end` of its partition, with the number of all that are beyond it.
+    fn commits_beyond(&self, end: impl Fn(&str, i32) -> Option<i64>) -> Option<CommitBeyondLogEnd> {
+        let mut furthest: Option<CommitBeyondLogEnd> = None;
+        let mut partition_count = 0;
+
+        for (topic, partitions) in &self.snapshot.offsets {
+            for (number, commit) in partitions {
+                let Some(log_end) = end(topic, *number).filter(|end| commit.offset > *end) else { continue };
+                partition_count += 1;
+                if furthest.as_ref().is_none_or(|known| commit.offset - log_end > known.committed - known.log_end) {
+                    furthest = Some(CommitBeyondLogEnd {
+                        group: Arc::clone(&self.snapshot.group),
+                        partition: PartitionName { topic: Arc::clone(topic), partition: *number },
+                        committed: commit.offset,
+                        log_end,
+                        partition_count,
+                    });
+                }
+            }
+        }
+        furthest.map(|furthest| CommitBeyondLogEnd { partition_count, ..furthest })
+    }
+}
+
+impl ObservedGroups {
+    /// The groups that have been beyond a `log_end` for `delay_ms`, the longest time between two reports of a partition.
+    pub(crate) fn commits_beyond_log_end(
+        &self,
+        now_ms: u64,
+        delay_ms: u64,
+        log_end: impl Fn(&str, i32) -> Option<i64>,
+    ) -> Vec<CommitBeyondLogEnd> {
+        let lasting = self.known.values().filter(|known| {
+            known.ahead.as_ref().is_some_and(|ahead| now_ms >= ahead.since_ms + delay_ms)
+                && !known.has_stale_offsets(now_ms)
+        });
+        lasting.filter_map(|known| known.commits_beyond(&log_end)).take(GROUPS_MAX).collect()
+    }
+
+    /// Whether a commit is ahead, but not for `delay_ms` yet.
+    pub(crate) fn has_unconfirmed_commit_ahead(&self, now_ms: u64, delay_ms: u64) -> bool {
+        self.known.values().filter_map(|known| known.ahead.as_ref()).any(|ahead| now_ms < ahead.since_ms + delay_ms)
+    }
+}

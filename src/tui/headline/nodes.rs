@@ -1,0 +1,213 @@
+//! Headlines about brokers and dedicated controllers that are down, start, or catch up.
+
+use super::sentence::{HeadlineSpan, StatusHeadline, error_span, fit_sentences, new_headline, plain_span, strong_span};
+use super::{ShownFinding, attached, diagnosis, symptom_span};
+use crate::numbers::{format_count, format_duration, pluralize};
+use kafkarium_view::assessment::{Finding, Problem, Remedy, describe_root_cause, nodes_down_with};
+use kafkarium_view::{
+    BrokerCard, BrokerCatchUpView, BrokerId, BrokerState, ClusterView, NodeName, OutageSummary, PartitionSeverity,
+    QuorumRoleView, TimelineEventKind,
+};
+
+/// How long the failure of a broker counts as recent, and is shown as a failover.
+const RECENT_MS: u64 = 30_000;
+
+/// The key that brings a broker back. It cannot start while its disk accepts no writes.
+fn recovery_key_hint(view: &ClusterView, broker: BrokerId) -> &'static str {
+    match view.node(broker) {
+        Some(card) if card.state == BrokerState::Suspended => "S resumes it.",
+        Some(card) if card.cannot_start() => "H heals its disk.",
+        _ => "R starts it.",
+    }
+}
+
+/// The cause of a start that cannot end, because voters are down.
+pub(super) fn missing_majority(no_broker: &Finding) -> Option<&Finding> {
+    no_broker.cause.as_deref().filter(|cause| match &cause.problem {
+        Problem::NoController { election: Some(election), .. } => {
+            cause.remedy != Remedy::None && election.up < election.needed
+        }
+        _ => false,
+    })
+}
+
+/// No broker serves clients, and `count` of them start.
+pub(super) fn starting_headline(shown: ShownFinding<'_>, count: usize, first: Option<NodeName>) -> StatusHeadline {
+    let view = shown.view;
+    let since_ms = first.and_then(|node| view.node(node.id)).map_or(0, |card| card.since_ms);
+    let since = format_duration(view.at_ms.saturating_sub(since_ms));
+    let have = if count == 1 { "has" } else { "have" };
+    let subject = strong_span(format!("{} {have} been starting for {since}.", pluralize(count as u64, "broker")));
+
+    if let Some(cause) = missing_majority(shown.finding) {
+        let further = cause.reasons().into_iter().take(1).chain(cause.remedy_sentence());
+        let further: Vec<HeadlineSpan> = further.map(plain_span).collect();
+        return new_headline("NO CONTROLLER", fit_sentences(subject, &further, None));
+    }
+
+    let further = ["Logs are read, then a controller is elected.", "Clients can connect already."].map(plain_span);
+    new_headline("STARTING", fit_sentences(subject, &further, None))
+}
+
+pub(super) fn all_down_headline(view: &ClusterView) -> StatusHeadline {
+    let keys = match &view.brokers[..] {
+        [only] if only.cannot_start() => "H heals the broker's disk.",
+        [_] => "H brings the broker back.",
+        _ => "H brings them all back.",
+    };
+    let further = ["Clients can neither produce nor consume.", "The logs are kept."].map(plain_span);
+    new_headline("NO BROKER", fit_sentences(error_span("No broker answers."), &further, Some(keys)))
+}
+
+/// `died 2.4 s ago`, or after a while `has been down for 2 m 14 s`.
+fn format_outage(view: &ClusterView, outage: &OutageSummary) -> String {
+    let (happened, has_lasted) = match outage.state {
+        BrokerState::Suspended => ("was suspended", "has been suspended"),
+        BrokerState::Stopped | BrokerState::Stopping => ("was stopped", "has been stopped"),
+        BrokerState::PowerLost => ("lost power", "has had no power"),
+        BrokerState::Crashed { .. } => ("crashed", "has been down"),
+        BrokerState::Silent { .. } => ("stopped answering", "has not answered"),
+        _ => ("died", "has been down"),
+    };
+
+    let ago_ms = view.at_ms.saturating_sub(outage.at_ms);
+    let ago = format_duration(ago_ms);
+    if ago_ms < RECENT_MS { format!("{happened} {ago} ago") } else { format!("{has_lasted} for {ago}") }
+}
+
+/// The headline of a [`Problem::NodeDown`], with the effects in its group.
+pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
+    let ShownFinding { view, finding, all, .. } = shown;
+    let Problem::NodeDown { node, outage, .. } = &finding.problem else {
+        return super::sentences_headline("DOWN", shown);
+    };
+    let keys = recovery_key_hint(view, node.id);
+    if let Some(diagnosis) = finding.diagnosis.as_ref().filter(|_| finding.plainly_down_node().is_none()) {
+        return diagnosis::cause_headline(shown, diagnosis, keys);
+    }
+
+    let mut effects = effect_spans(shown);
+    if node.is_dedicated_controller {
+        effects.splice(0..0, active_controller_span(view, *node));
+    }
+
+    if let down @ [_, _, ..] = &nodes_down_with(finding, all)[..] {
+        let role = if node.is_dedicated_controller { "CONTROLLERS" } else { "BROKERS" };
+        let subject = strong_span(describe_root_cause(finding, all));
+        return new_headline(
+            format!("{} {role} DOWN", down.len()),
+            fit_sentences(subject, &effects, Some("H brings them back.")),
+        );
+    }
+
+    if view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&node.id)) {
+        return attached::down_since_attach_headline(*node, &effects);
+    }
+
+    let subject = match outage.as_ref().filter(|_| !node.is_dedicated_controller) {
+        Some(outage) => match failover_headline(shown, outage) {
+            Some(headline) => return headline,
+            None => strong_span(format!("{node:#} {}.", format_outage(view, outage))),
+        },
+        None => symptom_span(finding),
+    };
+    new_headline(format!("{node} down").to_uppercase(), fit_sentences(subject, &effects, Some(keys)))
+}
+
+/// The symptoms of what follows from the nodes that are down, the worst first.
+fn effect_spans(shown: ShownFinding<'_>) -> Vec<HeadlineSpan> {
+    let effects = shown.group.findings.iter().filter(|one| !matches!(one.problem, Problem::NodeDown { .. }));
+    let mut spans: Vec<HeadlineSpan> = effects.map(|one| plain_span(one.short_symptom())).collect();
+    // Partitions without a leader have a finding for each set of candidates.
+    spans.dedup();
+    spans
+}
+
+/// The controller that is active while another one is down.
+fn active_controller_span(view: &ClusterView, down: NodeName) -> Option<HeadlineSpan> {
+    let is_active = |card: &&BrokerCard| card.quorum == QuorumRoleView::Controller && card.state.is_responsive();
+    let active = view.node_name(view.nodes().find(is_active)?.id);
+
+    let down_since_ms = view.node(down.id)?.since_ms;
+    let mut events = view.timeline.events.iter();
+    let has_taken_over =
+        events.any(|event| event.kind == TimelineEventKind::ControllerElected && event.at_ms >= down_since_ms);
+    Some(plain_span(format!("{active:#} {}.", if has_taken_over { "has taken over" } else { "is active" })))
+}
+
+/// The headline while the controller is about to replace the leaders of a broker, or has just done so. `None` if nothing fails over.
+pub(super) fn failover_headline(shown: ShownFinding<'_>, outage: &OutageSummary) -> Option<StatusHeadline> {
+    let view = shown.view;
+    if outage.elected == 0 {
+        let fence_at_ms = outage.fence_at_ms.filter(|at_ms| *at_ms > view.at_ms && view.totals.no_leader > 0)?;
+        return Some(awaiting_fencing_headline(view, outage, fence_at_ms));
+    }
+    if view.at_ms >= outage.at_ms + RECENT_MS {
+        return None;
+    }
+
+    let subject = strong_span(format!("Broker {} {}.", outage.broker, format_outage(view, outage)));
+    let partitions = pluralize(u64::from(outage.elected), "partition");
+    let new_leaders = if outage.elected == 1 { "a new leader" } else { "new leaders" };
+    let elected = plain_span(format!("{partitions} got {new_leaders} in {}.", format_duration(outage.took_ms)));
+
+    let leaderless = shown.all.iter().find(|one| matches!(one.problem, Problem::NoLeader { .. }));
+    let is_lossless =
+        outage.is_clean && leaderless.is_none() && view.host.attached.is_none() && view.health.lost.is_none();
+    let further: Vec<HeadlineSpan> = match leaderless {
+        Some(leaderless) => {
+            let remedies = shown.group.remedy_sentences().into_iter().map(plain_span);
+            [symptom_span(leaderless), elected].into_iter().chain(remedies).collect()
+        }
+        None if is_lossless => vec![elected, plain_span("Nothing acknowledged is lost.")],
+        None => vec![elected],
+    };
+
+    let [mut short, medium, long] = fit_sentences(subject, &further, None);
+    if short.len() == 1 && leaderless.is_none() {
+        let new_leaders = pluralize(u64::from(outage.elected), "new leader");
+        short.push(plain_span(format!(" {new_leaders}{}.", if is_lossless { ", nothing lost" } else { "" })));
+    }
+    Some(new_headline("FAILOVER", [short, medium, long]))
+}
+
+fn awaiting_fencing_headline(view: &ClusterView, outage: &OutageSummary, fence_at_ms: u64) -> StatusHeadline {
+    let silent = error_span(format!("No heartbeat for {}. ", format_duration(view.at_ms.saturating_sub(outage.at_ms))));
+    let left = format_duration(fence_at_ms - view.at_ms);
+    let count = view.partition_count(PartitionSeverity::NoLeader).shortened();
+    let leaderless = strong_span(format!("{} no leader. ", count.with_verb("has", "have")));
+
+    let short = vec![silent.clone(), strong_span(count.with_verb("waits.", "wait."))];
+    let medium = vec![silent.clone(), leaderless.clone(), plain_span(format!("The election is in {left}."))];
+    let long =
+        vec![silent, leaderless, plain_span(format!("The controller elects when the session times out, in {left}."))];
+    new_headline(format!("BROKER {} DOWN", outage.broker), [short, medium, long])
+}
+
+pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> StatusHeadline {
+    let fetches = if is_certain { "fetches" } else { "has to fetch" };
+    let BrokerCatchUpView { broker, replicas, records, truncated } = *one;
+    let behind = format_count(records);
+    let replicas = pluralize(u64::from(replicas), "replica");
+    let fetches_clause = match truncated {
+        0 => format!("It {fetches} what it missed: "),
+        _ => format!("It truncated {} and {fetches} what it missed: ", pluralize(truncated, "unreplicated record")),
+    };
+    new_headline(
+        "CATCHING UP",
+        [
+            vec![
+                strong_span(format!("Broker {broker} is back, ")),
+                plain_span(format!("with a lag of {behind} records.")),
+            ],
+            vec![
+                strong_span(format!("Broker {broker} is back ")),
+                plain_span(format!("and {fetches} what it missed: {behind} records in {replicas}.")),
+            ],
+            vec![
+                strong_span(format!("Broker {broker} is back. ")),
+                plain_span(format!("{fetches_clause}{behind} records in {replicas}. Then it joins the ISR.")),
+            ],
+        ],
+    )
+}
