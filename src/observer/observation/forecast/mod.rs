@@ -229,6 +229,8 @@ impl<'a> Forecaster<'a> {
         if !command.is_mutating() {
             return predicted_effect(CommandEffectSeverity::Harmless, "Shows what would change; --execute does it.");
         }
+
+        // A coordinator changes the offsets of a group only while it has no members.
         let known = self.coordinated.group(self.liveness, name);
         if let Some(group) = known.filter(|group| group.members > 0) {
             return predicted_effect(
@@ -236,6 +238,7 @@ impl<'a> Forecaster<'a> {
                 format!("{name} has {}: stop its consumers first.", format_member_count(group.members)),
             );
         }
+
         let committed = |topic: &str| known.and_then(|group| group.committed.get(topic)).copied().unwrap_or(0);
         match (topic, known) {
             (None, None) => predicted_effect(CommandEffectSeverity::Refused, format!("There is no group {name}.")),
@@ -293,6 +296,7 @@ impl<'a> Forecaster<'a> {
         let mut moved_internal = 0;
         let mut impact = OutageForecast::default();
         let stays = |broker: &&BrokerId| !down.contains(broker) && self.is_up(**broker);
+
         for partition in self.partitions.iter() {
             let state = &partition.state;
             if !state.replicas.iter().any(|broker| down.contains(broker)) {
@@ -300,6 +304,8 @@ impl<'a> Forecaster<'a> {
             }
             let Some(leader) = partition.reachable_leader(self.liveness) else { continue };
             let in_sync = state.isr.iter().filter(stays).count();
+
+            // Records above the high watermark may exist only on the leader.
             if down.contains(&leader) {
                 match (partition.replica_report(leader), partition.high_watermark) {
                     (Some(replica), Some(watermark)) => {
@@ -315,12 +321,15 @@ impl<'a> Forecaster<'a> {
                     continue;
                 }
             }
+
+            // A partition that is already below its minimum is no effect of this outage.
             let before = state.isr.iter().filter(|broker| self.is_up(**broker)).count();
             if in_sync < partition.min_isr as usize && before >= partition.min_isr as usize {
                 impact.below_min_isr.push(partition.name.to_string());
             }
             impact.fewer_in_sync += usize::from(in_sync < before);
         }
+
         impact.leaderless.sort();
         impact.below_min_isr.sort();
         // As in the headline, internal partitions count only if no others move.
@@ -357,9 +366,12 @@ impl<'a> Forecaster<'a> {
                 format!("Broker {} is {already} already.", broker.id),
             );
         }
+
         let impact = self.outage_impact(&down);
         let (up, voters, needed) = self.voter_counts_without(&down);
         let had_quorum = self.voter_counts_without(&[]).0 >= needed;
+
+        // The worst effect comes first, because only two sentences are shown.
         let mut sentences = Vec::new();
         let mut severity = CommandEffectSeverity::Notice;
         if had_quorum && up < needed && voters > 0 {
@@ -378,6 +390,7 @@ impl<'a> Forecaster<'a> {
             sentences
                 .push(format!("{} then {refuse} acks=all: below min ISR.", summarize_names(&impact.below_min_isr)));
         }
+
         if impact.moved > 0 {
             let get = if impact.moved == 1 { "gets a new leader" } else { "get new leaders" };
             let controller = self.controller.active().is_some_and(|controller| down.contains(&controller));
@@ -394,6 +407,7 @@ impl<'a> Forecaster<'a> {
                 format_partition_count(impact.fewer_in_sync)
             ));
         }
+
         if sentences.is_empty() {
             return predicted_effect(CommandEffectSeverity::Harmless, "No partition needs it.");
         }
@@ -586,11 +600,13 @@ impl<'a> Forecaster<'a> {
         if let Some(unknown) = ends.find(|id| !self.brokers.contains(**id)) {
             return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
         }
+
         // A fetch needs both directions, for the request and the response.
         let is_cut = |a: BrokerId, b: BrokerId| links.contains(&(a, b)) || links.contains(&(b, a));
         if let Some(after) = self.predict_controller_isolation(is_cut) {
             return Some(after);
         }
+
         let mut impact = OutageForecast::default();
         for partition in self.partitions.iter() {
             let Some(leader) = partition.reachable_leader(self.liveness) else { continue };
@@ -601,6 +617,7 @@ impl<'a> Forecaster<'a> {
                 impact.below_min_isr.push(partition.name.to_string());
             }
         }
+
         let cluster = &self.setup.cluster;
         let fenced = self.controller.active().and_then(|controller| {
             self.brokers.ids().find(|broker| is_cut(controller, *broker) && self.is_up(*broker))
@@ -620,6 +637,8 @@ impl<'a> Forecaster<'a> {
             let over = format_partition_count(impact.fewer_in_sync);
             sentences.push(format!("{over} replicate over it: followers leave the ISR after {after}."));
         }
+
+        // A cut between a broker and its clients is invisible to the controller.
         let unreachable: BTreeSet<BrokerId> = links
             .iter()
             .filter_map(|(from, to)| match (*from == CLIENTS, *to == CLIENTS) {
@@ -638,6 +657,7 @@ impl<'a> Forecaster<'a> {
             };
             sentences.push(format!("Clients wait in silence until their own timeouts: {over}, no leader moves."));
         }
+
         let severity =
             if impact.below_min_isr.is_empty() { CommandEffectSeverity::Notice } else { CommandEffectSeverity::Severe };
         if sentences.is_empty() {

@@ -139,6 +139,7 @@ impl ClusterStateRecorder {
                 self.pop_back();
             }
         }
+
         let before = self.frames.back();
         let is_first_after_event = before.is_none_or(|before| last_event_id > before.last_event_id);
         let observer = Arc::new(live.clone_for_recording());
@@ -148,6 +149,8 @@ impl ClusterStateRecorder {
         };
         self.memory_bytes += bytes;
         self.frames.push_back(ObserverRecordingFrame { at_ms, last_event_id, is_first_after_event, bytes, observer });
+
+        // Frames leave by age first, then old ones are thinned, and only then do the limits drop more.
         while self.frames.front().is_some_and(|oldest| oldest.at_ms + self.limits.span_ms < at_ms) {
             self.remove_frame(0);
             self.thinned = self.thinned.saturating_sub(1);

@@ -83,6 +83,7 @@ fn migrate_fault(index: u64, stored: &StoredDescription) -> StoredIdentity {
         (FaultGlyphKind::Access, [.., "locked"]) => FaultKind::UserLocked,
         (FaultGlyphKind::Access, _) => FaultKind::PasswordChanged,
     };
+
     // The console shows the labels of links and disks only.
     let label = match words.as_slice() {
         ["link", _, _, _, "loses", label @ ..] | ["link", _, _, _, label @ ..] | ["disk", _, _, label @ ..] => {
