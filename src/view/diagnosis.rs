@@ -5,6 +5,7 @@
 //! Not here: how a cause is found (`observation/diagnosis`).
 
 use super::{BrokerId, PartitionName};
+use crate::RecordAge;
 use serde::{Deserialize, Serialize, Serializer};
 use std::fmt;
 use std::sync::Arc;
@@ -266,6 +267,14 @@ pub struct GroupLagDiagnosis {
     pub lag: u64,
     /// The age of the oldest record that it has not committed; `None` if it is not known yet.
     pub behind_ms: Option<u64>,
+    /// That record was already there when the observation began, so it may be much older.
+    pub is_age_lower_bound: bool,
     #[serde(flatten)]
     pub diagnosis: ClusterProblemDiagnosis,
+}
+
+impl GroupLagDiagnosis {
+    pub fn age(&self) -> Option<RecordAge> {
+        self.behind_ms.map(if self.is_age_lower_bound { RecordAge::AtLeast } else { RecordAge::Measured })
+    }
 }

@@ -6,9 +6,11 @@
 //! Not here: the display.
 
 use super::{BrokerId, DiagnosisCause, PartitionName};
+use kafkarium_base::format::format_duration;
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordRange, lag};
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
+use std::fmt;
 use std::sync::Arc;
 
 /// The data about groups that the console requests.
@@ -102,8 +104,8 @@ pub struct GroupSummary {
     pub row: GroupRow,
     /// The topics that it reads, by name.
     pub topics: Vec<Arc<str>>,
-    /// The age of the oldest record that it has not committed. For a group that keeps up with rare commits, a bound from its fetches.
-    pub behind_ms: Option<u64>,
+    /// The age of the oldest record that it has not committed.
+    pub age: Option<RecordAge>,
     pub trend: GroupLagTrend,
     /// The records that wait for a commit in the topics that it still reads.
     pub waiting_records: Option<u64>,
@@ -320,16 +322,55 @@ pub struct GroupPartitionView {
     pub owner: Option<usize>,
     /// The follower that this member reads it from, if it does not read from the leader (KIP-392).
     pub follower: Option<BrokerId>,
-    /// How long ago the committed offset was the end of the partition, in milliseconds. Beyond [`BEHIND_MAX_MS`] it is estimated.
-    pub behind_ms: Option<u64>,
+    /// The age of the record at the committed offset; 0 if there is none.
+    pub age: Option<RecordAge>,
     /// How long the committed offset has not moved although records wait, in milliseconds.
     pub stalled_ms: u64,
     /// The lag of the last minute, the newest last.
     pub lag_history: Vec<u64>,
 }
 
-/// The largest time lag that is measured.
-pub const BEHIND_MAX_MS: u64 = 60_000;
+/// For how long a record has been readable, in milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RecordAge {
+    /// Its arrival was observed. Offsets are sampled, so it can be up to two seconds older, and an old one by some percent.
+    Measured(u64),
+    /// It was already there when the observation began.
+    AtLeast(u64),
+    /// The group has fetched all older records, and only its commit is outstanding.
+    AtMost(u64),
+}
+
+/// For sentences, in whole seconds: `12 s`, `at least 1 m 5 s`.
+impl fmt::Display for RecordAge {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let bound = match self {
+            RecordAge::Measured(_) => "",
+            RecordAge::AtLeast(_) => "at least ",
+            RecordAge::AtMost(_) => "at most ",
+        };
+        write!(f, "{bound}{}", format_duration(self.ms() / 1_000 * 1_000))
+    }
+}
+
+impl RecordAge {
+    /// The age or its bound.
+    pub fn ms(self) -> u64 {
+        match self {
+            RecordAge::Measured(ms) | RecordAge::AtLeast(ms) | RecordAge::AtMost(ms) => ms,
+        }
+    }
+
+    /// The age of the older of two records. It is only a lower bound if one of the two is.
+    pub fn older(self, other: RecordAge) -> RecordAge {
+        let ms = self.ms().max(other.ms());
+        match (self, other) {
+            (RecordAge::AtLeast(_), _) | (_, RecordAge::AtLeast(_)) => RecordAge::AtLeast(ms),
+            (RecordAge::Measured(_), RecordAge::Measured(_)) => RecordAge::Measured(ms),
+            _ => RecordAge::AtMost(ms),
+        }
+    }
+}
 
 /// Members commit every five seconds by default (`auto.commit.interval.ms`). A member that commits nothing for longer than this, in milliseconds,
 /// may be stuck.

@@ -58,9 +58,9 @@ pub use faults::{
     LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
 };
 pub use groups::{
-    BEHIND_MAX_MS, FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView,
-    GroupRebalance, GroupRow, GroupState, GroupSummaries, GroupSummary, GroupsScreenData, GroupsViewParameters,
-    OpenTransaction, RebalanceOutcome, STUCK_AFTER_MS, SharePartitionView, StaleLag, StuckGroup, TransactionRow,
+    FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView, GroupRebalance, GroupRow,
+    GroupState, GroupSummaries, GroupSummary, GroupsScreenData, GroupsViewParameters, OpenTransaction,
+    RebalanceOutcome, RecordAge, STUCK_AFTER_MS, SharePartitionView, StaleLag, StuckGroup, TransactionRow,
     shorten_member_ids,
 };
 pub use health::{
@@ -437,6 +437,14 @@ pub struct PartitionRow {
 }
 
 impl PartitionRow {
+    /// Its in-sync replicas. For a topic, those of the partition that lacks the most.
+    pub fn in_sync(&self) -> InSyncCount {
+        match &self.summary {
+            Some(summary) => summary.in_sync,
+            None => InSyncCount::of(self.replicas.iter().map(|replica| (replica.role, replica.in_isr))),
+        }
+    }
+
     /// The leader's log end offset, or the highest of any replica while there is no leader.
     pub fn log_end(&self) -> Option<i64> {
         let leader = self.replicas.iter().find(|replica| Some(replica.broker) == self.leader);
@@ -453,7 +461,7 @@ pub struct ReplicaView {
     pub log_start: i64,
     /// Its log end offset; `None` while its store cannot be read.
     pub log_end: Option<i64>,
-    /// Records of the leader it does not have.
+    /// Records of the leader it does not have. It means nothing without `log_end`.
     pub behind: u64,
     /// Records at its end that will be truncated, because they diverge from the leader's log.
     pub to_truncate: u64,
@@ -468,7 +476,7 @@ pub enum ReplicaSyncStatus {
     InSync,
     /// It follows, out of sync.
     OutOfSync,
-    /// It is back and fetches what it missed.
+    /// It is out of sync, and has fetched records from the leader lately.
     CatchingUp,
     /// It truncates its log to match the leader's.
     Truncating,
@@ -478,6 +486,47 @@ pub enum ReplicaSyncStatus {
     LastComplete,
     /// Its broker is suspended.
     Suspended,
+    /// Its broker has started, and does not serve its replicas yet.
+    Starting,
+    /// It has been replaced as the leader and does not know it, so it fetches nothing and still accepts writes.
+    StaleLeader,
+}
+
+impl ReplicaSyncStatus {
+    /// Whether its broker serves the replica.
+    pub fn is_running(self) -> bool {
+        use ReplicaSyncStatus::{Dead, LastComplete, Starting, Suspended};
+        !matches!(self, Dead | LastComplete | Suspended | Starting)
+    }
+}
+
+/// The in-sync replicas of a partition. The metadata lists a broker until the controller has fenced it, and without a controller
+/// for as long as that lasts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct InSyncCount {
+    /// The members of the ISR whose brokers serve them.
+    pub running: usize,
+    /// The members of the ISR in the metadata.
+    pub listed: usize,
+    pub replicas: usize,
+}
+
+impl InSyncCount {
+    /// Counts replicas, each given by its status and by whether it is in the ISR.
+    fn of(replicas: impl Iterator<Item = (ReplicaSyncStatus, bool)>) -> InSyncCount {
+        let mut count = InSyncCount::default();
+        for (status, in_isr) in replicas {
+            count.running += usize::from(in_isr && status.is_running());
+            count.listed += usize::from(in_isr);
+            count.replicas += 1;
+        }
+        count
+    }
+
+    /// Whether the metadata lists a replica that does not run.
+    pub fn is_metadata_outdated(self) -> bool {
+        self.running < self.listed
+    }
 }
 
 /// The events, on one axis of time.

@@ -83,6 +83,8 @@ pub struct NetworkMessageRow {
     pub correlation_id: u64,
     /// Whether it is a response or a request.
     pub is_response: bool,
+    /// Whether it is a request that gets no response: a write with `acks=0`.
+    pub is_one_way: bool,
     /// Its size in bytes, estimated if it was never encoded.
     pub size: u64,
     /// A few words: `Produce orders-0`.

@@ -5,7 +5,7 @@
 //!
 //! Not here: the display, and records.
 
-use super::{BrokerId, PartitionName, ReplicaSyncStatus};
+use super::{BrokerId, InSyncCount, PartitionName, ReplicaSyncStatus};
 use kafkarium_base::log_summary::{BatchSummary, ProducerStateDetail};
 use std::sync::Arc;
 
@@ -91,6 +91,10 @@ pub struct FollowerFetchConsumer {
 }
 
 impl PartitionDetailView {
+    pub fn in_sync(&self) -> InSyncCount {
+        InSyncCount::of(self.replicas.iter().map(|replica| (replica.role, replica.in_isr)))
+    }
+
     /// The leader's replica.
     pub fn leader_replica(&self) -> Option<&ReplicaLogView> {
         self.replicas.iter().find(|replica| Some(replica.broker) == self.leader)

@@ -1,6 +1,7 @@
 //! Partitions grouped under their topics: the row of a topic, and which topics list their partitions.
 
 use super::{BrokerId, ClusterView, PartitionHealthCounts, PartitionSeverity};
+use crate::InSyncCount;
 use kafkarium_base::format::format_counted_noun;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,8 +11,8 @@ use std::fmt;
 pub struct TopicRowSummary {
     /// The rows of its partitions follow.
     pub is_expanded: bool,
-    /// The in-sync replicas and all replicas of the partition that lacks the most.
-    pub in_sync: (usize, usize),
+    /// The in-sync replicas of the partition that lacks the most.
+    pub in_sync: InSyncCount,
     pub brokers: BTreeMap<BrokerId, BrokerReplicaCounts>,
 }
 

@@ -3,7 +3,7 @@
 //! Invariants: the rows are those in view, the settings those of one topic, and a placement has only the visible
 //! partitions. Counts are exact.
 //!
-//! Not here: the display, and the valid values of settings (`engine::controller::config_table`).
+//! Not here: the display, and the valid values of settings (`base::config_table`).
 
 use super::{BrokerId, PartitionRow, PartitionSeverity};
 use serde::{Deserialize, Serialize};

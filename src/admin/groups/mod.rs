@@ -101,6 +101,18 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     Ok(Reply::success_with_data(text, data))
 }
 
+/// The sum of the lags in the partitions of `group describe`. It is only a lower bound if the end of a partition is unknown.
+fn format_total_lag(partitions: &[Value]) -> String {
+    let known = partitions.iter().filter_map(|partition| partition["lag"].as_u64()).reduce(u64::saturating_add);
+    let is_unknown = |partition: &Value| !partition["committed"].is_null() && partition["end"].is_null();
+    match (known, partitions.iter().any(is_unknown)) {
+        (None | Some(0), true) => "unknown".to_owned(),
+        (Some(lag), true) => format!("≥{lag}"),
+        (Some(lag), false) => lag.to_string(),
+        (None, false) => PLACEHOLDER.to_owned(),
+    }
+}
+
 /// Adds the members and the lag to the table of `group list`, for people. Each group takes several requests.
 pub fn with_members_and_lag(list: Reply, transport: &mut dyn Transport) -> Reply {
     /// The later groups get placeholders.
@@ -118,10 +130,9 @@ pub fn with_members_and_lag(list: Reply, transport: &mut dyn Transport) -> Reply
             _ => Value::Null,
         };
         let members = described["members"].as_array().map(|members| members.len() as u64);
-        let partitions = described["partitions"].as_array().into_iter().flatten();
-        let lag = partitions.filter_map(|partition| partition["lag"].as_u64()).reduce(u64::saturating_add);
-        let cell = |number: Option<u64>| number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string());
-        vec![line.to_owned(), cell(members), cell(lag)]
+        let members = members.map_or_else(|| PLACEHOLDER.to_owned(), |members| members.to_string());
+        let partitions = described["partitions"].as_array().map_or(&[][..], Vec::as_slice);
+        vec![line.to_owned(), members, format_total_lag(partitions)]
     };
     let rows: Vec<_> = groups.iter().enumerate().zip(&mut lines).map(row).collect();
     let table = format_table(&[heading, "MEMBERS", "LAG"], &rows);

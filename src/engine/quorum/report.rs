@@ -137,9 +137,9 @@ fn summarize_request(sent: SentQuorumRequest) -> PendingQuorumRequestKind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_protocol::ids::BrokerId;
     use crate::observe::VoteRejection;
     use kafkarium_base::time::Instant;
+    use kafkarium_protocol::ids::BrokerId;
 
     fn decision(at_ms: u64, epoch: i32, rejection: Option<VoteRejection>) -> VoteDecision {
         VoteDecision { at: Instant::from_millis(at_ms), epoch, candidate: BrokerId(2), is_pre_vote: true, rejection }

@@ -156,6 +156,7 @@ impl CapturedMessage {
             version: summary.version,
             correlation_id: summary.correlation_id,
             is_response: summary.is_response,
+            is_one_way: matches!(&self.recorded.body, CapturedMessageBody::Request(_, Request::Produce(produce)) if produce.acks == 0),
             size: summary.size,
             summary: Arc::clone(&summary.text),
             error: summary.error,

@@ -108,7 +108,8 @@ impl Observer {
     /// The partitions whose offsets to request now: all partitions of users if they are few, else those in view and the worst.
     pub fn partitions_to_poll(&self) -> Vec<PartitionId> {
         let request = self.planner.last_request();
-        let lookups = self.coordinators.group_lookups(&self.partitions, self.brokers.liveness());
+        let lookups =
+            self.coordinators.group_lookups(&self.partitions, self.brokers.liveness(), self.timeline.now_ms());
         let group =
             request.groups.as_ref().and_then(|request| self.coordinators.groups().view(request, &lookups).detail);
         let scene = request.scene.as_ref().and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name));

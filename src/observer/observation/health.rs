@@ -18,10 +18,11 @@ use crate::observation::ledger::ObservedLedger;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
 use crate::observation::partitions::elections::ObservedElections;
+use crate::observation::partitions::handovers::HandoverCause;
 use crate::observation::rule_checks::RuleChecks;
 use kafkarium_command::Acks;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::{PartitionElectionReason, ReplicaRole};
+use kafkarium_engine::observe::ReplicaRole;
 use kafkarium_view::assessment::{Finding, RECENT_LOSS_MS, assess};
 use kafkarium_view::ledger::AckedRecordLoss;
 use kafkarium_view::{
@@ -230,19 +231,17 @@ impl<'a> HealthReader<'a> {
     /// The rule of Kafka that allows the loss.
     fn describe_loss_cause(&self, loss: &AckedRecordLoss) -> String {
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
-        let reason = partition.and_then(|partition| partition.election).map(|(_, reason)| reason);
+        let cause = partition.and_then(|partition| partition.cause_of_loss(loss.first_offset));
         let power_was_lost = self
             .brokers
             .iter()
             .any(|broker| broker.outage.as_ref().is_some_and(|loss| loss.state == BrokerState::PowerLost));
 
-        match (reason, loss.acks) {
-            (Some(PartitionElectionReason::Unclean), _) => "a leader was elected out of sync",
-            (Some(PartitionElectionReason::LastKnownLeader), _) => "the last known leader came back without them",
-            (_, Acks::Leader) if self.brokers.iter().all(|broker| broker.outage.is_none()) => {
-                "acks=1 and the leader was replaced"
-            }
-            (_, Acks::Leader) => "acks=1 and the leader died",
+        match (cause, loss.acks) {
+            (Some(HandoverCause::Unclean), _) => "a leader was elected out of sync",
+            (Some(HandoverCause::LastKnownLeader), _) => "the last known leader came back without them",
+            (Some(HandoverCause::LeaderDied), Acks::Leader) => "acks=1 and the leader died",
+            (_, Acks::Leader) => "acks=1 and the leader was replaced",
             (_, Acks::All) if power_was_lost => "power was lost before they were synced",
             _ => "no rule allows it",
         }

@@ -5,7 +5,7 @@ use super::sentence::{
     plain_span, strong_span, waiting_span,
 };
 use super::{ShownFinding, emphasized_span, symptom_span};
-use crate::numbers::{format_count, format_duration};
+use crate::numbers::format_count;
 use kafkarium_view::assessment::{Finding, FindingLevel};
 use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, GroupLagDiagnosis};
 
@@ -72,8 +72,7 @@ pub(super) fn cause_headline(
 
 pub(super) fn group_lag_headline(lagging: &GroupLagDiagnosis) -> StatusHeadline {
     let diagnosis = &lagging.diagnosis;
-    let behind = lagging.behind_ms.filter(|ms| *ms > 0);
-    let behind = behind.map_or_else(|| format!("{} records", format_count(lagging.lag)), format_duration);
+    let behind = lagging.age().map_or_else(|| format!("{} records", format_count(lagging.lag)), |age| age.to_string());
     let subject = waiting_span(format!("{} is {behind} behind", lagging.group));
 
     let label = diagnosis.cause.label();

@@ -92,6 +92,8 @@ pub(crate) fn replica_indicator(role: ReplicaSyncStatus) -> StatusIndicator {
         ReplicaSyncStatus::InSync => new_indicator(ColorRole::Sync, glyphs::ALIVE, "in sync"),
         ReplicaSyncStatus::OutOfSync => new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
         ReplicaSyncStatus::CatchingUp => new_indicator(ColorRole::Lag, glyphs::STARTING, "catching up"),
+        ReplicaSyncStatus::Starting => new_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
+        ReplicaSyncStatus::StaleLeader => new_indicator(ColorRole::Dead, glyphs::LEADER, "zombie leader"),
         ReplicaSyncStatus::Truncating => new_indicator(ColorRole::Lag, glyphs::STARTING, "truncating"),
         ReplicaSyncStatus::Dead => new_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
         ReplicaSyncStatus::LastComplete => new_indicator(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),

@@ -4,6 +4,7 @@ mod clients;
 pub mod crash_points;
 mod full_disk;
 mod large;
+mod shown_logs;
 
 use crate::support::live::{consume, execute, execute_err, execute_ok, produce, run_faults_under_load, start};
 use crate::support::{TIMEOUT, eventually, spawn_live_cluster, start_live_cluster, tolerant_settings};

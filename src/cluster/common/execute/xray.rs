@@ -42,6 +42,8 @@ fn state_name(state: ReplicaSyncStatus) -> &'static str {
         ReplicaSyncStatus::InSync => "in sync",
         ReplicaSyncStatus::OutOfSync => "out of sync",
         ReplicaSyncStatus::CatchingUp => "catching up",
+        ReplicaSyncStatus::Starting => "starting",
+        ReplicaSyncStatus::StaleLeader => "zombie leader",
         ReplicaSyncStatus::Truncating => "truncating",
         ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete => "down",
         ReplicaSyncStatus::Suspended => "suspended",

@@ -63,8 +63,10 @@ impl ObservedCoordinators {
         &'a self,
         partitions: &'a ObservedPartitions,
         liveness: &'a LivenessByBroker,
+        now_ms: u64,
     ) -> GroupObservationInputs<'a> {
         GroupObservationInputs {
+            now_ms,
             partitions,
             liveness,
             offsets_reported_at: self.offsets_reported_at.as_ref(),
@@ -93,6 +95,7 @@ impl ObservedCoordinators {
         liveness: &LivenessByBroker,
     ) {
         let lookups = GroupObservationInputs {
+            now_ms: snapshot.at.as_millis(),
             partitions,
             liveness,
             offsets_reported_at: self.offsets_reported_at.as_ref(),
@@ -105,6 +108,7 @@ impl ObservedCoordinators {
 
 /// The data that groups need from partitions and coordinators.
 pub(crate) struct GroupObservationInputs<'a> {
+    now_ms: u64,
     partitions: &'a ObservedPartitions,
     liveness: &'a LivenessByBroker,
     offsets_reported_at: Option<&'a BTreeMap<Arc<str>, u64>>,
@@ -112,6 +116,10 @@ pub(crate) struct GroupObservationInputs<'a> {
 }
 
 impl ObservedGroupLookups for GroupObservationInputs<'_> {
+    fn now_ms(&self) -> u64 {
+        self.now_ms
+    }
+
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64> {
         self.partitions.by_name(topic, partition)?.high_watermark
     }

@@ -55,7 +55,7 @@ impl<'a> ClientReader<'a> {
 
     /// What [`ObservedGroups`] needs to know about partitions and coordinators.
     pub(crate) fn group_lookups(&self) -> GroupObservationInputs<'_> {
-        self.coordinators.group_lookups(self.partitions, self.liveness)
+        self.coordinators.group_lookups(self.partitions, self.liveness, self.time.at_ms)
     }
 
     /// The present users of a topic, a line each: groups that read it, and whether it is written to.

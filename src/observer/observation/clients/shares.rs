@@ -116,7 +116,7 @@ fn empty_partition_view(name: PartitionName) -> GroupPartitionView {
         end: None,
         owner: None,
         follower: None,
-        behind_ms: None,
+        age: None,
         stalled_ms: 0,
         lag_history: Vec::new(),
     }

@@ -11,7 +11,7 @@ use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupLagTrend, GroupState,
-    GroupSummaries, GroupsScreenData, STUCK_AFTER_MS, shorten_member_ids,
+    GroupSummaries, GroupsScreenData, RecordAge, STUCK_AFTER_MS, shorten_member_ids,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -97,11 +97,11 @@ impl Diagnoser<'_> {
         let mut groups = self.groups.summaries(count, self.time.at_ms, &self.clients.group_lookups());
 
         // Between two rare commits, the fetches show better how far a group is.
-        for group in groups.rows.iter_mut().filter(|group| group.behind_ms > Some(COMMIT_DELAY_MS)) {
+        for group in groups.rows.iter_mut().filter(|group| group.age.map(RecordAge::ms) > Some(COMMIT_DELAY_MS)) {
             if matches!(group.trend, GroupLagTrend::KeepsUp | GroupLagTrend::AwaitsCommit)
                 && self.fetches_newest_records(&group.row.name)
             {
-                group.behind_ms = Some(FETCH_DELAY_MAX_MS);
+                group.age = Some(RecordAge::AtMost(FETCH_DELAY_MAX_MS));
             }
         }
 
@@ -123,10 +123,7 @@ impl Diagnoser<'_> {
 
         let group = self.lagging_group(name)?;
         let lag: u64 = group.partitions.iter().map(|trend| trend.lag).sum();
-        // The age is known only if that of every partition is.
-        let ages_ms: Option<Vec<u64>> = group.partitions.iter().map(|trend| trend.behind_ms).collect();
-        let behind_ms = ages_ms.and_then(|all| all.into_iter().max());
-
+        let age = self.groups.oldest_record_age(name, self.time.at_ms).filter(|age| age.ms() >= 1_000);
         let mut diagnosis = match self.leaderless_cause(&group) {
             Some(cause) => cause.into_diagnosis(),
             None if deleted > 0 => self.diagnose_deleted_records(&group, deleted, is_growing),
@@ -136,8 +133,8 @@ impl Diagnoser<'_> {
 
         let records = format_number(lag);
         let grows = if is_growing { ", and its lag grows" } else { "" };
-        diagnosis.symptom = match behind_ms.filter(|ms| *ms > 0) {
-            Some(behind_ms) => format!("{name} is {} behind ({records} records){grows}.", format_duration(behind_ms)),
+        diagnosis.symptom = match age {
+            Some(age) => format!("{name} is {age} behind ({records} records){grows}."),
             None => format!("{name} is {records} records behind{grows}."),
         };
         diagnosis.since_ms = self.time.at_ms;
@@ -146,7 +143,13 @@ impl Diagnoser<'_> {
                 .details
                 .push("It has been idle for long: `group delete` removes a group that is not needed.".to_owned());
         }
-        Some(GroupLagDiagnosis { group: Arc::clone(&group.detail.name), lag, behind_ms, diagnosis })
+        Some(GroupLagDiagnosis {
+            group: Arc::clone(&group.detail.name),
+            lag,
+            behind_ms: age.map(RecordAge::ms),
+            is_age_lower_bound: matches!(age, Some(RecordAge::AtLeast(_))),
+            diagnosis,
+        })
     }
 
     fn lagging_group(&self, name: &str) -> Option<LaggingGroup> {

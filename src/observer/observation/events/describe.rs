@@ -96,7 +96,14 @@ impl Observer {
             }
             EventKind::BecameLeader { partition, leader_epoch, log_end, .. } => {
                 self.update_partition(*partition, |partition| {
-                    partition.epoch_start = Some((*leader_epoch, *log_end));
+                    partition.on_became_leader(event.id.broker, *leader_epoch, *log_end);
+                    Some(())
+                });
+                None
+            }
+            EventKind::BecameFollower { partition, leader_epoch, .. } => {
+                self.update_partition(*partition, |partition| {
+                    partition.on_became_follower(event.id.broker, *leader_epoch);
                     Some(())
                 });
                 None
@@ -370,12 +377,18 @@ impl Observer {
             self.elections.record_uncommitted_topic(id.topic, self.timeline.now_ms());
             return None;
         }
+
         self.elections.count_election(reason);
+        let former = self.partitions.get(id).and_then(|partition| self.brokers.get(partition.last_leader?));
+        let has_died = former.is_some_and(|former| {
+            matches!(former.state, BrokerState::Killed | BrokerState::PowerLost | BrokerState::Crashed { .. })
+        });
         let deposed = self.update_partition(id, |partition| {
-            partition.election = Some((mark, reason));
+            partition.record_election(mark, leader, epoch, reason, has_died);
             Some(partition.set_leader(mark.at_ms, leader, epoch))
         })?;
         self.record_leader_change(id, deposed, mark.at_ms);
+
         if matches!(reason, PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader) {
             self.brokers.record_unclean_election();
             if let Some(leader) = leader {
@@ -384,6 +397,7 @@ impl Observer {
             }
         }
         self.elections.record_uncommitted(id, self.timeline.now_ms());
+
         let name = self.partitions.get(id)?.name.clone();
         let line = match leader {
             Some(leader) => {

@@ -19,6 +19,7 @@ impl Forecaster<'_> {
         let find = |name: &str| self.image.topic_by_name(name);
         let missing =
             |name: &str| predicted_effect(CommandEffectSeverity::Refused, format!("There is no topic {name}."));
+
         match command {
             TopicCommand::Create { name, .. } if find(name).is_some() => {
                 predicted_effect(CommandEffectSeverity::Refused, format!("There is a topic {name} already."))
@@ -68,11 +69,11 @@ impl Forecaster<'_> {
                 };
                 let replica = known.replica_report(known.reachable_leader(self.liveness)?)?;
                 let until = before.or(known.high_watermark)?;
-                let down = until.min(replica.log_end) - replica.log_start;
-                (down > 0).then(|| {
+                let removed = until.min(replica.log_end) - replica.log_start;
+                (removed > 0).then(|| {
                     predicted_effect(
                         CommandEffectSeverity::Severe,
-                        format!("This removes {down} records of {partition}."),
+                        format!("This removes {removed} records of {partition}."),
                     )
                 })?
             }
@@ -89,14 +90,15 @@ impl Forecaster<'_> {
             if partition.reachable_leader(self.liveness).is_some() {
                 continue;
             }
+
             // The replica that the controller elects, which may not have the most records: the last leader, else the first replica that is up.
             let state = &partition.state;
-            let is_up = state.replicas.iter().any(|broker| self.is_up(*broker));
+            let has_running_replica = state.replicas.iter().any(|broker| self.is_up(*broker));
             let last_known = state.last_known_elr.first().filter(|_| state.isr.is_empty() && state.elr.is_empty());
             let mut candidates = last_known.into_iter().chain(&state.replicas).filter(|broker| self.is_up(**broker));
-            let best = candidates.find_map(|broker| partition.replica_report(*broker));
-            let (Some(best), Some(watermark)) = (best, partition.high_watermark) else {
-                return match is_up {
+            let winner = candidates.find_map(|broker| partition.replica_report(*broker));
+            let (Some(winner), Some(watermark)) = (winner, partition.high_watermark) else {
+                return match has_running_replica {
                     true => predicted_effect(
                         CommandEffectSeverity::Severe,
                         format!("How many records of {name} are lost is not known."),
@@ -104,9 +106,11 @@ impl Forecaster<'_> {
                     false => predicted_effect(CommandEffectSeverity::Refused, format!("No replica of {name} is up.")),
                 };
             };
-            let records = (watermark - best.log_end).max(0);
-            lost.push((name, best.broker, records));
+
+            let records = (watermark - partition.end_shared_with_last_leader(winner)).max(0);
+            lost.push((name, winner.broker, records));
         }
+
         match lost.as_slice() {
             [] => predicted_effect(CommandEffectSeverity::Harmless, "They have leaders: nothing happens."),
             [(name, broker, 0)] => predicted_effect(
@@ -208,7 +212,8 @@ impl Forecaster<'_> {
         if let Some(unknown) = to.iter().find(|id| self.brokers.get(**id).is_none_or(|node| node.is_controller_only)) {
             return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
         }
-        let mut copied = 0;
+
+        let mut copied_bytes = 0;
         let mut unreported = 0;
         for name in named {
             let Some(partition) = self.partitions.find(name) else {
@@ -216,11 +221,12 @@ impl Forecaster<'_> {
             };
             let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();
             match known_log_bytes(partition) {
-                Some(size) => copied += size * new as u64,
+                Some(size) => copied_bytes += size * new as u64,
                 None => unreported += new,
             }
         }
-        match copied {
+
+        match copied_bytes {
             _ if unreported > 0 => predicted_effect(
                 CommandEffectSeverity::Notice,
                 format!(

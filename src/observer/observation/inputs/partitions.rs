@@ -2,8 +2,9 @@
 
 use super::super::Observer;
 use super::super::event_ring::NewClusterEvent;
-use super::super::partition::{ObservedPartition, ObservedReplica};
+use super::super::partition::ObservedPartition;
 use super::super::partitions::PartitionSeverityChange;
+use super::super::partitions::replica::ObservedReplica;
 use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{PartitionSeverity, TimelineEventKind};

@@ -15,7 +15,8 @@ impl Observer {
     /// attention, and some of the others in turn.
     pub fn next_snapshot_scope(&mut self, broker: BrokerId) -> BrokerSnapshotScope {
         let log_range = self.refresh_detail_range();
-        let lookups = self.coordinators.group_lookups(&self.partitions, self.brokers.liveness());
+        let lookups =
+            self.coordinators.group_lookups(&self.partitions, self.brokers.liveness(), self.timeline.now_ms());
         BrokerSnapshotScope {
             groups: self.planner.next_groups(broker, &self.coordinators, &lookups),
             partitions: self.planner.next_partitions(broker, &self.partitions),

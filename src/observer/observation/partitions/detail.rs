@@ -74,6 +74,10 @@ impl PartitionDetailTracker {
         if let Some(detail) = snapshot.log_detail.as_ref().filter(|detail| Some(detail.partition) == self.selected) {
             self.read.remove(&snapshot.broker);
             self.store_report(snapshot.broker, detail);
+        } else if self.selected.is_none() {
+            // Its log continues unobserved, so the kept details would not match its offsets later.
+            self.read.remove(&snapshot.broker);
+            self.reports.remove(&snapshot.broker);
         }
     }
 

@@ -1,9 +1,6 @@
 //! The replicas of a partition in detail, for the Partition screen and the scene.
 //!
-//! Invariant: whether two logs diverge follows from their leader epochs, as in the brokers (KIP-101, KIP-279). It is checked only against a
-//! leader in the newest epoch, because the reports of two brokers are never from the same moment.
-//!
-//! Not here: the rows of the Cluster screen (`partition`), and texts.
+//! Not here: the rows of the Cluster screen (`partition`), where logs diverge (`replica`), and texts.
 
 use super::super::Observer;
 use super::detail::{PastTruncation, ReportedReplicaLogDetail, UNKNOWN_OFFSET};
@@ -14,32 +11,16 @@ use crate::observation::coordinators::CoordinatorSnapshots;
 use crate::observation::detail::PartitionDetailTracker;
 use crate::observation::partition::LivenessByBroker;
 use crate::observation::partitions::ObservedPartitions;
-use kafkarium_engine::observe::ReplicaRole;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     ClusterTime, PartitionDetailRequest, PartitionDetailView, PartitionName, ProducerDetailView, ReplicaLogView,
-    ReplicaView, SCENE_PARTITIONS_MAX, SceneTopicView, TruncationStage, TruncationView, epoch_at,
+    ReplicaView, SCENE_PARTITIONS_MAX, SceneTopicView, TruncationStage, TruncationView,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// How long a truncation is shown at least, in milliseconds of cluster time.
 const TRUNCATION_SHOWN_MS: u64 = 1_500;
-
-/// The offset up to which two logs are the same, by their leader epochs.
-fn common_prefix_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], leader_end: i64) -> i64 {
-    let end = own_end.min(leader_end);
-    let mut borders: Vec<i64> =
-        own.iter().chain(leader).map(|(_, start)| *start).filter(|start| *start < end).collect();
-    borders.sort();
-
-    let differ = |offset: &i64| match (epoch_at(own, *offset), epoch_at(leader, *offset)) {
-        (Some(own), Some(leader)) => own != leader,
-        // Older than the kept epochs of either log.
-        _ => false,
-    };
-    borders.into_iter().find(differ).unwrap_or(end)
-}
 
 /// Builds the details of partitions.
 pub(crate) struct PartitionDetailReader<'a> {
@@ -113,6 +94,7 @@ impl<'a> PartitionDetailReader<'a> {
 
     fn replica_log_view(&self, partition: &ObservedPartition, replica: &ReplicaView) -> ReplicaLogView {
         let log = self.log_report(partition, replica.broker);
+        let reported_epochs = || Some(partition.replica_report(replica.broker)?.epochs.as_ref()?.as_slice().into());
         ReplicaLogView {
             broker: replica.broker,
             role: replica.role,
@@ -121,11 +103,11 @@ impl<'a> PartitionDetailReader<'a> {
             log_end: replica.log_end,
             in_isr: replica.in_isr,
             behind: replica.behind,
-            diverges_at: self.replica_divergence_offset(partition, replica),
+            diverges_at: partition.divergence_offset(replica.broker),
             batches_from: log.map_or(0, |log| log.detail.from),
             // An attached cluster does not report batches.
             batches: log.filter(|_| !self.is_attached).map(|log| Arc::clone(&log.batches)),
-            epochs: log.map(|log| Arc::clone(&log.epochs)).unwrap_or_default(),
+            epochs: log.map(|log| Arc::clone(&log.epochs)).or_else(reported_epochs).unwrap_or_default(),
         }
     }
 
@@ -141,28 +123,6 @@ impl<'a> PartitionDetailReader<'a> {
 
         let partition_count = self.partitions.names_in_topic(&name.topic).count();
         Some(SceneTopicView { id, partition_count, partitions: partitions.collect(), values: BTreeMap::new() })
-    }
-
-    /// The offset where a replica's log diverges from the leader's, if it has records beyond.
-    fn replica_divergence_offset(&self, partition: &ObservedPartition, replica: &ReplicaView) -> Option<i64> {
-        let leader = partition.state.leader.filter(|leader| *leader != replica.broker)?;
-        let of_leader = partition.replica_report(leader)?;
-        let own = partition.replica_report(replica.broker)?;
-        if of_leader.role != ReplicaRole::Leader || of_leader.leader_epoch < partition.state.leader_epoch {
-            return None;
-        }
-
-        // The epochs of the logs are only known for the selected partition.
-        let common_end = match (self.log_details.report(replica.broker), self.log_details.report(leader)) {
-            (Some(one), Some(other)) if one.detail.partition == partition.id => {
-                common_prefix_end(&one.epochs, own.log_end, &other.epochs, of_leader.log_end)
-            }
-            _ => own.log_end - i64::try_from(replica.to_truncate).unwrap_or(0),
-        };
-
-        // A follower in the leader's epoch can only seem to be ahead, because its report is the newer one.
-        let is_ahead_only = common_end == of_leader.log_end && own.leader_epoch >= of_leader.leader_epoch;
-        (common_end < own.log_end && !is_ahead_only).then_some(common_end)
     }
 
     /// The truncation that a diverged replica still has to make, or else the partition's last one.
@@ -201,27 +161,5 @@ impl<'a> PartitionDetailReader<'a> {
         };
         let is_over = stage == TruncationStage::Rejoining && replica.in_isr;
         Some(TruncationView { broker, leader, from, to, epoch, leader_epoch, stage, at_ms: Some(at_ms), is_over })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn logs_diverge_where_their_epochs_do() {
-        let old = [(6, 604), (7, 772)];
-        let new = [(6, 604), (7, 772), (8, 840)];
-        assert_eq!(common_prefix_end(&old, 854, &new, 873), 840, "fourteen that no other replica has");
-        assert_eq!(common_prefix_end(&old, 830, &new, 873), 830, "behind, and the same");
-        assert_eq!(common_prefix_end(&new, 866, &new, 873), 866);
-        assert_eq!(common_prefix_end(&old, 854, &new, 840), 840, "the new leader has written nothing yet");
-        assert_eq!(common_prefix_end(&[(7, 772), (9, 850)], 854, &new, 873), 840);
-    }
-
-    #[test]
-    fn discarded_epochs_cause_no_divergence() {
-        assert_eq!(common_prefix_end(&[(5, 10), (7, 772)], 800, &[(7, 790)], 873), 800);
-        assert_eq!(common_prefix_end(&[], 800, &[(7, 790)], 873), 800);
     }
 }

@@ -10,9 +10,11 @@ pub(super) mod detail;
 mod detail_view;
 pub(super) mod elections;
 mod failover_counts;
+pub(super) mod handovers;
 mod min_isr;
 pub(super) mod partition;
 pub(super) mod ranked_set;
+pub(super) mod replica;
 mod topic_tree;
 pub(super) mod topics;
 

@@ -8,6 +8,8 @@
 
 use super::super::broker::ObservedBroker;
 use super::super::brokers::ObservedBrokers;
+use super::handovers::{HandoverCause, Handovers};
+use super::replica::ObservedReplica;
 use crate::meter::RateMeter;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
@@ -49,22 +51,6 @@ fn is_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
     matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. })
 }
 
-/// A broker's last report of its replica.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ObservedReplica {
-    pub(crate) broker: BrokerId,
-    pub(crate) role: observe::ReplicaRole,
-    pub(crate) leader_epoch: i32,
-    pub(crate) log_start: i64,
-    pub(crate) log_end: i64,
-    pub(crate) persisted_end: i64,
-    pub(crate) high_watermark: i64,
-    pub(crate) size_bytes: u64,
-    /// It is catching up with the leader.
-    #[serde(rename = "gains")]
-    pub(crate) is_catching_up: bool,
-}
-
 /// The measurements behind a partition's rates. They are not part of it, so that measuring alone changes no recorded data.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct PartitionRateMeters {
@@ -73,7 +59,7 @@ pub(crate) struct PartitionRateMeters {
 }
 
 /// A broker's report of its replica, if it changes something.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct ObservedReplicaUpdate {
     report: ObservedReplica,
     of_leader: Option<LeaderReportedPartitionStats>,
@@ -117,6 +103,10 @@ impl From<CountedReplica> for (BrokerId, bool, u64) {
     }
 }
 
+fn is_zero(count: &usize) -> bool {
+    *count == 0
+}
+
 /// What a partition adds to the totals.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PartitionTotalsContribution {
@@ -126,6 +116,9 @@ pub(crate) struct PartitionTotalsContribution {
     /// Records a second that its leader appends.
     pub(crate) records_per_s: u64,
     pub(crate) replicas: Vec<CountedReplica>,
+    /// The members of the ISR whose brokers do not serve them.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) down_in_isr: usize,
     /// The largest lag of a replica, in records.
     pub(crate) behind_max: u64,
     /// Records a second by which the high watermark grows.
@@ -162,7 +155,12 @@ pub(crate) struct ObservedPartition {
     #[serde(rename = "isr_told")]
     pub(crate) last_event_isr: Vec<BrokerId>,
     /// The newest leader epoch and its first offset: what an older leader wrote beyond will be truncated.
-    pub(crate) epoch_start: Option<(i32, i64)>,
+    epoch_start: Option<(i32, i64)>,
+    #[serde(default, skip_serializing_if = "Handovers::is_empty")]
+    pub(crate) handovers: Handovers,
+    /// The former leader had died when the partition lost it. The next election takes this over.
+    #[serde(skip)]
+    has_leader_died: bool,
     pub(crate) high_watermark: Option<i64>,
     /// The last stable offset, while an open transaction keeps it below the high watermark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -188,6 +186,8 @@ impl ObservedPartition {
             isr_change: None,
             last_event_isr: state.isr.clone(),
             epoch_start: None,
+            handovers: Handovers::default(),
+            has_leader_died: false,
             high_watermark: None,
             open_transaction_offset: None,
             stalled_since_ms: None,
@@ -242,6 +242,43 @@ impl ObservedPartition {
         Some(deposed)
     }
 
+    /// Notes an election, which may have found no leader. `has_former_died`: the process of the last leader has ended abruptly.
+    pub(crate) fn record_election(
+        &mut self,
+        event: EventIdAndTime,
+        leader: Option<BrokerId>,
+        epoch: i32,
+        reason: PartitionElectionReason,
+        has_former_died: bool,
+    ) {
+        self.election = Some((event, reason));
+
+        // It may be running again by the time that a later election finds a leader.
+        self.has_leader_died |= has_former_died;
+        if leader.is_none() {
+            return;
+        }
+
+        let has_died = std::mem::take(&mut self.has_leader_died);
+        let cause = match reason {
+            PartitionElectionReason::Unclean => HandoverCause::Unclean,
+            PartitionElectionReason::LastKnownLeader => HandoverCause::LastKnownLeader,
+            _ if has_died => HandoverCause::LeaderDied,
+            _ => HandoverCause::Replaced,
+        };
+        self.handovers.record_election(epoch, cause);
+    }
+
+    /// The cause of the change of the leader that has lost the record at an offset.
+    pub(crate) fn cause_of_loss(&self, offset: i64) -> Option<HandoverCause> {
+        // Older recordings have only the last election.
+        self.handovers.cause_of_loss(offset).or(match self.election {
+            Some((_, PartitionElectionReason::Unclean)) => Some(HandoverCause::Unclean),
+            Some((_, PartitionElectionReason::LastKnownLeader)) => Some(HandoverCause::LastKnownLeader),
+            _ => None,
+        })
+    }
+
     /// Returns to the committed metadata, because the decision in a newer event was never committed.
     pub(crate) fn revert_to_committed(&mut self, state: PartitionState) {
         self.last_leader = state.leader.or(self.last_leader);
@@ -258,24 +295,11 @@ impl ObservedPartition {
         broker: BrokerId,
         replica: &ReplicaStateReport,
     ) -> Option<ObservedReplicaUpdate> {
-        // A replica catches up as long as its log grows.
-        let leader_end = self.reference_log_end();
         let before = self.replica_report(broker);
-        let gap = |end: i64| leader_end.map(|leader_end| leader_end - end);
-        let is_catching_up = before.is_some_and(|before| {
-            gap(replica.log_end) < gap(before.log_end) || (before.is_catching_up && replica.log_end > before.log_end)
-        });
-        let report = ObservedReplica {
-            broker,
-            role: replica.role,
-            leader_epoch: replica.leader_epoch,
-            log_start: replica.log_start,
-            log_end: replica.log_end,
-            persisted_end: replica.persisted_end,
-            high_watermark: replica.high_watermark,
-            size_bytes: replica.size_bytes,
-            is_catching_up,
-        };
+        let mut report = ObservedReplica::from_report(broker, replica, before);
+        if let Some(before) = before.filter(|_| !self.state.isr.contains(&broker)) {
+            report.measure_progress(before, at_ms, poll_period_ms);
+        }
         let is_same = before == Some(&report);
 
         // Only the leader of the newest epoch knows the high watermark and the rates.
@@ -315,13 +339,14 @@ impl ObservedPartition {
     /// Stores a report.
     pub(crate) fn apply_replica_update(&mut self, update: ObservedReplicaUpdate) {
         let report = update.report;
+        let high_watermark = report.high_watermark;
         match self.replica_reports.iter_mut().find(|known| known.broker == report.broker) {
             Some(known) => *known = report,
             None => self.replica_reports.push(report),
         }
 
         if let Some(leader_report) = update.of_leader {
-            self.high_watermark = Some(report.high_watermark);
+            self.high_watermark = Some(high_watermark);
             self.open_transaction_offset = leader_report.open_transaction_offset;
             self.stalled_since_ms = leader_report.stalled_since_ms;
             self.watermark_per_s = leader_report.watermark_per_s;
@@ -331,26 +356,48 @@ impl ObservedPartition {
 
     /// Sets the offsets of a dead broker's replica, as read from its store.
     pub(crate) fn set_stored_offsets(&mut self, broker: BrokerId, log_start: i64, log_end: i64) {
-        match self.replica_reports.iter_mut().find(|report| report.broker == broker) {
-            Some(report) => {
-                report.log_start = log_start;
-                report.log_end = log_end;
-                report.persisted_end = report.persisted_end.min(log_end);
+        let Some(index) = self.replica_reports.iter().position(|report| report.broker == broker) else {
+            if self.state.replicas.contains(&broker) {
+                self.replica_reports.push(ObservedReplica::from_store(
+                    broker,
+                    self.state.leader_epoch,
+                    log_start,
+                    log_end,
+                ));
             }
-            // It ended before it could report a new partition.
-            None if self.state.replicas.contains(&broker) => self.replica_reports.push(ObservedReplica {
-                broker,
-                role: observe::ReplicaRole::Idle,
-                leader_epoch: self.state.leader_epoch,
-                log_start,
-                log_end,
-                persisted_end: log_end,
-                high_watermark: log_start,
-                size_bytes: 0,
-                is_catching_up: false,
-            }),
-            None => {}
+            return;
+        };
+
+        // A follower whose log has grown since its last report has fetched, so its log is a prefix of that leader's.
+        let report = &self.replica_reports[index];
+        if report.role != observe::ReplicaRole::Leader && log_end > report.log_end {
+            let followed = self.replica_reports.iter().find_map(|other| other.epochs_through(report.leader_epoch));
+            self.replica_reports[index].epochs = followed;
         }
+
+        let report = &mut self.replica_reports[index];
+        report.log_start = log_start;
+        report.log_end = log_end;
+        report.persisted_end = report.persisted_end.min(log_end);
+    }
+
+    /// Notes that a broker has taken over as the leader, with this log end.
+    pub(crate) fn on_became_leader(&mut self, broker: BrokerId, leader_epoch: i32, log_end: i64) {
+        self.epoch_start = Some((leader_epoch, log_end));
+        self.handovers.record_start(leader_epoch, log_end);
+        if let Some(report) = self.replica_report_mut(broker) {
+            report.begin_epoch(leader_epoch, log_end);
+        }
+    }
+
+    pub(crate) fn on_became_follower(&mut self, broker: BrokerId, leader_epoch: i32) {
+        if let Some(report) = self.replica_report_mut(broker) {
+            report.set_role(observe::ReplicaRole::Follower, leader_epoch);
+        }
+    }
+
+    fn replica_report_mut(&mut self, broker: BrokerId) -> Option<&mut ObservedReplica> {
+        self.replica_reports.iter_mut().find(|report| report.broker == broker)
     }
 
     pub(crate) fn replica_report(&self, broker: BrokerId) -> Option<&ObservedReplica> {
@@ -445,6 +492,7 @@ impl ObservedPartition {
             bytes: self.size_bytes(),
             moving: self.reassignment_progress(),
             below_min_isr: leader.filter(|_| self.is_below_min_isr()).map(|leader| self.uncommitted_offsets(leader)),
+            down_in_isr: self.state.isr.iter().filter(|broker| !is_up(liveness, **broker)).count(),
             replicas,
         }
     }
@@ -503,14 +551,32 @@ impl ObservedPartition {
             return (0, 0);
         }
 
-        // Beyond the start of the newest epoch, records of a replica in an older epoch diverge from the leader's.
-        let to_truncate = match self.epoch_start {
-            Some((epoch, start)) if report.leader_epoch < epoch && report.log_end > start => report.log_end - start,
-            _ => (report.log_end - end).max(0),
-        };
-        let common_end = report.log_end - to_truncate;
+        let common_end = self.divergence_offset(broker).unwrap_or(report.log_end);
         let unsigned = |records: i64| u64::try_from(records).unwrap_or(0);
-        (unsigned(end - common_end), unsigned(to_truncate))
+        (unsigned(end - common_end), unsigned(report.log_end - common_end))
+    }
+
+    /// The offset to which a replica will truncate its log. `None` if it will not, or if that is unknown, as it is until the leader
+    /// of the newest epoch has taken over.
+    pub(crate) fn divergence_offset(&self, broker: BrokerId) -> Option<i64> {
+        let own = self.replica_report(broker)?;
+        let leader = self.replica_report(self.state.leader.filter(|leader| *leader != broker)?)?;
+        if leader.role != observe::ReplicaRole::Leader || leader.leader_epoch < self.state.leader_epoch {
+            return None;
+        }
+
+        // Without the epochs of the logs, it is only known what a former leader has written beyond the start of the newest epoch.
+        let of_former_leader = || {
+            let (epoch, start) = self.epoch_start?;
+            (own.role == observe::ReplicaRole::Leader && own.leader_epoch < epoch).then_some(start)
+        };
+        own.common_end_with(leader).or_else(of_former_leader).filter(|common_end| *common_end < own.log_end)
+    }
+
+    /// The offset up to which a replica has the records of the last leader. What it has beyond is from an older leader.
+    pub(crate) fn end_shared_with_last_leader(&self, replica: &ObservedReplica) -> i64 {
+        let last_leader = self.last_leader.and_then(|leader| self.replica_report(leader));
+        last_leader.and_then(|leader| replica.common_end_with(leader)).unwrap_or(replica.log_end)
     }
 
     fn replica_status(
@@ -521,7 +587,7 @@ impl ObservedPartition {
     ) -> ReplicaSyncStatus {
         let in_isr = self.state.isr.contains(&broker);
         let report = self.replica_report(broker);
-        let is_back = match liveness_of(liveness, broker) {
+        match liveness_of(liveness, broker) {
             BrokerAvailability::Dead
                 if self.last_complete_replica() == Some(broker)
                     || leader.is_none() && self.state.elr.contains(&broker) =>
@@ -530,9 +596,9 @@ impl ObservedPartition {
             }
             BrokerAvailability::Dead => return ReplicaSyncStatus::Dead,
             BrokerAvailability::Suspended => return ReplicaSyncStatus::Suspended,
-            BrokerAvailability::Starting => return ReplicaSyncStatus::CatchingUp,
-            BrokerAvailability::Up { is_back } => is_back,
-        };
+            BrokerAvailability::Starting => return ReplicaSyncStatus::Starting,
+            BrokerAvailability::Up { .. } => {}
+        }
 
         if leader == Some(broker) {
             ReplicaSyncStatus::Leader
@@ -540,9 +606,11 @@ impl ObservedPartition {
             ReplicaSyncStatus::Truncating
         } else if in_isr {
             ReplicaSyncStatus::InSync
-        } else if leader.is_some()
-            && (is_back || self.state.adding.contains(&broker) || report.is_some_and(|report| report.is_catching_up))
-        {
+        } else if report.is_some_and(|report| {
+            report.role == observe::ReplicaRole::Leader && report.leader_epoch < self.state.leader_epoch
+        }) {
+            ReplicaSyncStatus::StaleLeader
+        } else if leader.is_some() && report.is_some_and(|report| report.is_catching_up) {
             ReplicaSyncStatus::CatchingUp
         } else {
             ReplicaSyncStatus::OutOfSync

@@ -6,8 +6,8 @@ use super::super::shared_map::CowMap;
 use super::partition::{CountedReplica, ObservedPartition};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    BrokerReplicaCounts, CollapsedPartitions, PartitionName, PartitionRow, PartitionSeverity, TopicRowSummary,
-    ViewRequest, is_internal, topics_to_expand,
+    BrokerReplicaCounts, CollapsedPartitions, InSyncCount, PartitionName, PartitionRow, PartitionSeverity,
+    TopicRowSummary, ViewRequest, is_internal, topics_to_expand,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,14 +28,22 @@ impl TopicKey {
     }
 }
 
+/// What a partition lacks. A greater value is worse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+struct MissingReplicas {
+    /// Those outside the ISR, and those whose broker is down.
+    not_running_in_sync: usize,
+    out_of_sync: usize,
+    replicas: usize,
+}
+
 /// The sums over a topic's partitions. A maximum needs the count of each value, because partitions are removed too.
 #[derive(Debug, Clone, Default)]
 pub(super) struct TopicSums {
     partitions: CollapsedPartitions,
     records_per_s: u64,
     severities: BTreeMap<PartitionSeverity, u32>,
-    /// By the replicas that are out of sync, and all replicas.
-    replication: BTreeMap<(usize, usize), u32>,
+    replication: BTreeMap<MissingReplicas, u32>,
     brokers: BTreeMap<BrokerId, BrokerReplicaCounts>,
     lags: BTreeMap<(BrokerId, u64), u32>,
 }
@@ -61,7 +69,13 @@ impl TopicSums {
         count_value(&mut self.severities, counted.severity, add);
 
         let out_of_sync = counted.replicas.iter().filter(|replica| replica.is_out_of_sync).count();
-        count_value(&mut self.replication, (out_of_sync, counted.replicas.len()), add);
+        let not_running_in_sync = out_of_sync + counted.down_in_isr;
+        count_value(
+            &mut self.replication,
+            MissingReplicas { not_running_in_sync, out_of_sync, replicas: counted.replicas.len() },
+            add,
+        );
+
         for CountedReplica { broker, is_out_of_sync, lag } in counted.replicas.iter().copied() {
             let counts = self.brokers.entry(broker).or_default();
             step(&mut counts.replicas, true);
@@ -83,13 +97,18 @@ impl TopicSums {
 
     pub(super) fn row(&self, topic: &Arc<str>, is_expanded: bool) -> PartitionRow {
         // The row shows the partition with the most replicas out of sync, and the largest lag of each broker.
-        let (out_of_sync, replicas) = self.replication.keys().next_back().copied().unwrap_or_default();
+        let MissingReplicas { not_running_in_sync, out_of_sync, replicas } =
+            self.replication.keys().next_back().copied().unwrap_or_default();
         let brokers = self.brokers.iter().filter(|(_, counts)| counts.replicas > 0).map(|(broker, counts)| {
             let largest = self.lags.range((*broker, 0)..=(*broker, u64::MAX)).next_back();
             (*broker, BrokerReplicaCounts { lag_max: largest.map_or(0, |((_, lag), _)| *lag), ..*counts })
         });
 
-        let in_sync = (replicas - out_of_sync, replicas);
+        let in_sync = InSyncCount {
+            running: replicas.saturating_sub(not_running_in_sync),
+            listed: replicas - out_of_sync,
+            replicas,
+        };
         PartitionRow {
             summary: Some(TopicRowSummary { is_expanded, in_sync, brokers: brokers.collect() }),
             severity: self.severity(),

@@ -89,7 +89,10 @@ fn topics_keep_their_order_and_the_unhealthy_one_gets_the_rows() {
     let view = host.observer.view(&request);
     let internal = view.rows.rows[4].summary.as_ref().expect("the row of a topic");
     let first_broker = internal.brokers[&broker_id(1)];
-    assert_eq!((internal.in_sync, first_broker.replicas, first_broker.out_of_sync), ((2, 3), 6, 1));
+    assert_eq!(
+        (internal.in_sync, first_broker.replicas, first_broker.out_of_sync),
+        (kafkarium_view::InSyncCount { running: 2, listed: 2, replicas: 3 }, 6, 1)
+    );
     assert_eq!(
         [view.totals, view.user_totals()].map(|totals| (totals.partitions, totals.missing_copy)),
         [(10, 2), (4, 1)]

@@ -11,7 +11,7 @@
 use super::layout::ClusterLayout;
 use super::state::ClientRow;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_duration, pluralize};
+use crate::numbers::{UNKNOWN, format_count, format_record_age, pluralize};
 use crate::pen::{Pen, longest_fitting, truncate_middle, width};
 use crate::screens::groups::state_glyph;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
@@ -171,20 +171,9 @@ fn draw_group(mut row: RowWriter<'_, '_>, columns: &GroupColumns, group: &GroupS
 
     let lag = group.waiting_records.filter(|_| !group.row.is_lag_awaited).or(group.row.lag);
     row.right(GroupColumns::LAG, &lag.map_or_else(|| unknown.to_owned(), format_count), strong);
-    row.right(columns.age, &format_age(group), dim);
+    row.right(columns.age, &group.age.map(format_record_age).unwrap_or_default(), dim);
     let with_cause = group.cause.map_or_else(|| trend.to_owned(), |cause| format!("{trend}: {}", cause.label()));
     row.left(u16::MAX, longest_fitting(&[&with_cause, trend], row.remaining()), theme.fg(role));
-}
-
-fn format_age(group: &GroupSummary) -> String {
-    match group.behind_ms {
-        None | Some(0) => String::new(),
-        // Offsets are sampled every two seconds, so a short age is only a bound.
-        Some(ms) if matches!(group.trend, GroupLagTrend::KeepsUp | GroupLagTrend::AwaitsCommit) => {
-            format!("< {} s", ms / 1_000)
-        }
-        Some(ms) => format_duration(ms),
-    }
 }
 
 fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {

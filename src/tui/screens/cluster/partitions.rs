@@ -200,10 +200,11 @@ impl<'a> PartitionTable<'a> {
     fn draw_numbers(&self, pen: &mut Pen<'_>, row: &PartitionRow, y: u16) {
         let dim = pen.theme.fg(ColorRole::Dim);
         let (in_sync_end, rate_end) = self.number_ends();
-        let (in_sync, replicas) =
-            row.summary.as_ref().map_or((row.isr.len(), row.replicas.len()), |summary| summary.in_sync);
-        let style = if row.is_under_replicated { pen.theme.bold(ColorRole::Lag) } else { dim };
-        pen.draw_text_right(self.layout.table.x, in_sync_end, y, &format!("{in_sync}/{replicas}"), style);
+        let in_sync = row.in_sync();
+        let is_short = row.is_under_replicated || in_sync.is_metadata_outdated();
+        let style = if is_short { pen.theme.bold(ColorRole::Lag) } else { dim };
+        let text = format!("{}/{}", in_sync.running, in_sync.replicas);
+        pen.draw_text_right(self.layout.table.x, in_sync_end, y, &text, style);
 
         if self.layout.widths.rate > 0 && row.records_per_s != Some(0) {
             let rate = row.records_per_s.map_or_else(|| UNKNOWN.to_owned(), format_count);
@@ -225,6 +226,18 @@ impl<'a> PartitionTable<'a> {
             (ReplicaSyncStatus::InSync, 0) => draw_state(pen, cell, state.glyph, state.role.dimmed(), &[state.label]),
             (ReplicaSyncStatus::LastComplete, _) => {
                 draw_state(pen, cell, state.glyph, state.role, &[state.label, "eligible", "last"])
+            }
+            (ReplicaSyncStatus::StaleLeader, _) => {
+                draw_state(pen, cell, state.glyph, state.role, &[state.label, "zombie"])
+            }
+            (ReplicaSyncStatus::Dead, 0) if replica.in_isr => {
+                draw_state(
+                    pen,
+                    cell,
+                    state.glyph,
+                    state.role,
+                    &["dead, metadata says in sync", "dead, in ISR", state.label],
+                );
             }
             (ReplicaSyncStatus::Dead, 0) if row.leader.is_none() => {
                 draw_state(pen, cell, state.glyph, state.role, &["dead, no leader", state.label]);

@@ -12,11 +12,11 @@ use super::GroupsPane;
 use super::layout::{self, AssignmentGridLayout};
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
+use crate::numbers::{UNKNOWN, format_count, format_offset, format_record_age, pluralize};
 use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::sparkline;
-use kafkarium_view::{BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView};
+use kafkarium_view::{GroupDetail, GroupMember, GroupPartitionView};
 use ratatui::layout::Rect;
 
 /// The width of the lag's last minute.
@@ -186,12 +186,9 @@ fn owner_label(group: &GroupDetail, one: &GroupPartitionView) -> String {
 
 /// The lag in time.
 pub(super) fn format_time_lag(one: &GroupPartitionView) -> String {
-    match one.behind_ms {
+    match one.age {
         None => UNKNOWN.to_owned(),
-        Some(0) if one.lag() == Some(0) => "0 s".to_owned(),
-        // Offsets are sampled every two seconds, so a short age is only a bound.
-        Some(behind_ms @ ..=6_000) => format!("< {} s", behind_ms.div_ceil(1_000).max(2)),
-        Some(BEHIND_MAX_MS) => format!("≥ {}", format_duration(BEHIND_MAX_MS)),
-        Some(behind_ms) => format_duration(behind_ms),
+        Some(_) if one.lag() == Some(0) => "0 s".to_owned(),
+        Some(age) => format_record_age(age),
     }
 }

@@ -164,6 +164,10 @@ fn client_statuses(view: &ClusterView) -> Vec<(Arc<str>, LessonClientStatus)> {
                     ..LessonClientStatus::default()
                 }
             }
+            (None, false) if message.is_one_way => {
+                let last = format!("sent {} to {broker} with acks=0", message.summary);
+                *progress = LessonClientStatus { last, ..LessonClientStatus::default() };
+            }
             (None, false) => progress.in_flight = Some(format!("{broker}: {}", message.summary)),
         }
     }

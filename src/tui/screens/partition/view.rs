@@ -172,8 +172,9 @@ fn summary_pieces(theme: &Theme, detail: &PartitionDetailView, frame: ScreenLayo
         None => pieces.push(styled(format!("{} no leader", glyphs::DEAD), theme.bold(ColorRole::Dead))),
     }
 
-    let is_below_min_isr = detail.isr.len() < detail.min_isr as usize;
-    let isr_style = if is_below_min_isr { theme.bold(ColorRole::Dead) } else { strong };
+    let in_sync = detail.in_sync();
+    let count_style = if in_sync.running < detail.min_isr as usize { theme.bold(ColorRole::Dead) } else { strong };
+    let isr_style = if in_sync.is_metadata_outdated() { dim } else { count_style };
     let format_or_unknown = |value: Option<i64>| value.map_or(UNKNOWN.to_owned(), format_offset);
     pieces.extend([
         styled(format!("{gap}epoch "), dim),
@@ -181,6 +182,10 @@ fn summary_pieces(theme: &Theme, detail: &PartitionDetailView, frame: ScreenLayo
         styled(format!("{gap}ISR "), dim),
         styled(format_broker_ids(&detail.isr), isr_style),
     ]);
+    if in_sync.is_metadata_outdated() {
+        let source = if is_narrow { "," } else { " in the metadata," };
+        pieces.extend([styled(source, dim), styled(format!(" {} running", in_sync.running), count_style)]);
+    }
     if !is_narrow {
         let min_isr = if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() };
         pieces.extend([styled(format!("{gap}min ISR "), dim), styled(min_isr, strong)]);

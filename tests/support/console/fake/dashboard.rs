@@ -7,8 +7,7 @@ use kafkarium_view::*;
 /// The row of a topic above its partitions.
 pub(crate) fn topic_row(partitions: &[PartitionRow], is_expanded: bool) -> PartitionRow {
     let worst = partitions.iter().min_by_key(|row| (row.isr.len(), row.severity)).expect("a partition");
-    let mut summary =
-        TopicRowSummary { is_expanded, in_sync: (worst.isr.len(), worst.replicas.len()), ..Default::default() };
+    let mut summary = TopicRowSummary { is_expanded, in_sync: worst.in_sync(), ..Default::default() };
     for replica in partitions.iter().flat_map(|row| &row.replicas) {
         let counts = summary.brokers.entry(replica.broker).or_default();
         counts.replicas += 1;
@@ -46,7 +45,7 @@ pub(crate) fn group_summaries(groups: GroupsScreenData) -> GroupSummaries {
     let rows = groups.rows.into_iter().map(|row| GroupSummary {
         waiting_records: None,
         topics: vec!["orders".into()],
-        behind_ms: row.lag.map(|lag| lag / 400 * 2_000),
+        age: row.lag.map(|lag| lag / 400 * 2_000).filter(|ms| *ms > 0).map(RecordAge::Measured),
         trend: match row.state {
             GroupState::Preparing => GroupLagTrend::Behind,
             GroupState::Empty => GroupLagTrend::Idle,

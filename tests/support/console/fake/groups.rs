@@ -18,7 +18,7 @@ fn partition(topic: &str, number: i32, committed: i64, end: i64, owner: Option<u
         end: Some(end),
         owner,
         follower: None,
-        behind_ms: Some(lag * 5).map(|behind_ms| behind_ms.min(BEHIND_MAX_MS)),
+        age: Some(if lag * 5 < 60_000 { RecordAge::Measured(lag * 5) } else { RecordAge::AtLeast(60_000) }),
         lag_history: (0..20).map(|n| lag * (3 + n * n % 5) / 8 + if n > 17 { lag } else { 0 }).collect(),
     }
 }
@@ -101,7 +101,7 @@ fn share_partition(number: i32) -> GroupPartitionView {
     GroupPartitionView {
         committed: None,
         end: None,
-        behind_ms: None,
+        age: None,
         lag_history: Vec::new(),
         ..partition("pictures", number, 0, 0, None)
     }

@@ -2,6 +2,7 @@
 //!
 //! Invariant: every lag in time and every commit rate on any screen comes from these histories.
 
+use super::arrivals::Arrival;
 use super::commits::{CommitHistory, commit_timeout_ms};
 use super::{
     OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES, TopicAndPartition,
@@ -9,7 +10,7 @@ use super::{
 };
 use crate::meter::TimeSeriesRing;
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, lag};
-use kafkarium_view::{BEHIND_MAX_MS, FIRST_COMMIT_TIMEOUT_MS, GroupState, PartitionName, STUCK_AFTER_MS, StaleLag};
+use kafkarium_view::{FIRST_COMMIT_TIMEOUT_MS, GroupState, PartitionName, RecordAge, STUCK_AFTER_MS, StaleLag};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,6 +30,8 @@ const GROWING_LAG_MIN: u64 = 20;
 pub(crate) const REBALANCES_MIN: usize = 3;
 pub(crate) const REBALANCES_WINDOW_MS: u64 = 30_000;
 const MS_PER_MINUTE: u64 = 60_000;
+/// After a longer time without a sample, in milliseconds, the age of new records is only bounded.
+const ARRIVAL_GAP_MS: u64 = 3_000;
 
 /// The lag of a group in one partition, and how it changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +40,7 @@ pub(crate) struct PartitionLagTrend {
     /// The committed offset. For a share group, the end minus the lag.
     pub(crate) position: i64,
     pub(crate) lag: u64,
-    /// The age of the record at the position; `None` if the history is too short.
+    /// The estimated age of the record at the position, for verdicts; `None` if the history is too short.
     pub(crate) behind_ms: Option<u64>,
     /// Rates are per minute, because many partitions get less than a record a second.
     pub(crate) written_per_min: u64,
@@ -150,6 +153,11 @@ impl ObservedGroups {
         found.into_iter().take(limit).map(|(name, _)| Arc::clone(name)).collect()
     }
 
+    /// The age of the oldest record that waits for a group; `None` if none does, or if that is unknown.
+    pub(crate) fn oldest_record_age(&self, name: &str, now_ms: u64) -> Option<RecordAge> {
+        self.known.get(name)?.oldest_record_age(now_ms)
+    }
+
     /// The lag of a group in each partition with a known lag.
     pub(crate) fn lag_trends(&self, name: &str) -> Vec<PartitionLagTrend> {
         let Some(known) = self.known.get(name) else { return Vec::new() };
@@ -199,6 +207,8 @@ impl ObservedGroup {
             self.commits.clear();
             self.is_lag_growing = false;
         }
+
+        self.sample_arrivals(at_ms, &samples);
 
         // Commits are only followed in the topics that the group still reads, and only these count for its trend.
         self.sample_commits(at_ms, &samples, context);
@@ -441,8 +451,69 @@ impl ObservedGroup {
             && self.owners.keys().any(|key| self.overdue_ms(key) > 0)
     }
 
-    /// How long ago an offset was the end of a partition, in milliseconds.
-    pub(super) fn time_lag_ms(&self, name: &PartitionName, committed: i64, end: i64) -> Option<u64> {
+    /// The age of the record at a position; `None` if it is unknown.
+    pub(super) fn record_age(&self, name: &PartitionName, position: i64, end: i64, now_ms: u64) -> Option<RecordAge> {
+        if position >= end {
+            return Some(RecordAge::Measured(0));
+        }
+
+        let key = (Arc::clone(&name.topic), name.partition);
+        if let Some(arrival) = self.arrivals.get(&key).and_then(|arrivals| arrivals.of(position)) {
+            return Some(arrival.age(now_ms));
+        }
+
+        // The record has arrived since the last sample, or this is a recording from before arrivals were kept.
+        let history = self.histories.get(&key)?.newest_samples(PARTITION_SAMPLES);
+        let samples_ago = history.iter().rev().position(|sample| sample.end <= position)?;
+        let is_current = now_ms < self.checked_at_ms() + 2 * PARTITION_SAMPLE_MS;
+        is_current.then_some(RecordAge::Measured(samples_ago as u64 * PARTITION_SAMPLE_MS))
+    }
+
+    /// The age of the oldest record that waits in the topics that it reads; `None` if none does, or if that is unknown.
+    pub(super) fn oldest_record_age(&self, now_ms: u64) -> Option<RecordAge> {
+        let waiting = self.histories.iter().filter(|((topic, _), _)| self.is_subscribed_to(topic));
+        let ages = waiting.filter_map(|((topic, partition), history)| {
+            let newest = history.newest_samples(1).pop().filter(|newest| newest.lag > 0)?;
+            let name = PartitionName { topic: Arc::clone(topic), partition: *partition };
+            self.record_age(&name, newest.position(), newest.end, now_ms)
+        });
+        ages.reduce(RecordAge::older)
+    }
+
+    /// The age of the oldest record that waits in some partitions, unless it is only a bound.
+    pub(super) fn oldest_measured_ms(&self, trends: &[PartitionLagTrend], now_ms: u64) -> Option<u64> {
+        let end = |trend: &PartitionLagTrend| trend.position.saturating_add_unsigned(trend.lag);
+        let ages = trends.iter().filter_map(|trend| self.record_age(&trend.name, trend.position, end(trend), now_ms));
+        match ages.reduce(RecordAge::older)? {
+            RecordAge::Measured(age_ms) => Some(age_ms),
+            RecordAge::AtLeast(_) | RecordAge::AtMost(_) => None,
+        }
+    }
+
+    /// Its lag now. Without a coordinator it is not sampled, but its offsets cannot change while records still arrive.
+    pub(super) fn current_lag(&self, context: &dyn ObservedGroupLookups) -> Option<u64> {
+        if self.current_state(context) != GroupState::NoCoordinator || self.is_share_group() {
+            return self.lag;
+        }
+        self.current_samples(context).iter().map(|(_, sample)| sample.lag).reduce(|sum, lag| sum + lag)
+    }
+
+    /// Notes when the waiting records have arrived. It needs the histories as they were before these samples.
+    fn sample_arrivals(&mut self, at_ms: u64, samples: &[(TopicAndPartition, LagSample)]) {
+        let follows_closely = at_ms <= std::mem::replace(&mut self.sampled_at_ms, at_ms) + ARRIVAL_GAP_MS;
+        let mut before = std::mem::take(&mut self.arrivals);
+
+        for (partition, sample) in samples.iter().filter(|(_, sample)| sample.lag > 0) {
+            let previous = self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
+            let mut arrivals = before.remove(partition).filter(|_| previous.is_some()).unwrap_or_default();
+            let is_observed = follows_closely && previous.is_some();
+            arrivals.sample(sample.position(), Arrival { at_ms, end: sample.end, is_observed });
+            self.arrivals.insert(partition.clone(), arrivals);
+        }
+    }
+
+    /// Estimates how long ago an offset was the end of a partition, in milliseconds.
+    fn time_lag_ms(&self, name: &PartitionName, committed: i64, end: i64) -> Option<u64> {
         if committed >= end {
             return Some(0);
         }
@@ -462,7 +533,7 @@ impl ObservedGroup {
         match earlier_records.saturating_mul(MS_PER_MINUTE).checked_div(written_per_min) {
             Some(earlier_ms) => Some(known_ms + earlier_ms.next_multiple_of(PARTITION_SAMPLE_MS)),
             // Nothing was written during the whole history.
-            None => (history.len() == PARTITION_SAMPLES).then_some(BEHIND_MAX_MS),
+            None => (history.len() == PARTITION_SAMPLES).then_some(PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64),
         }
     }
 

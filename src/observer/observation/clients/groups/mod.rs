@@ -5,6 +5,7 @@
 //!
 //! Not here: log end offsets, which belong to the partitions and are passed in.
 
+mod arrivals;
 mod commits;
 mod commits_ahead;
 mod lag;
@@ -79,6 +80,12 @@ struct ObservedGroup {
     owners: Arc<BTreeMap<TopicAndPartition, Arc<str>>>,
     /// Lag and high watermark of each partition with a committed offset.
     histories: BTreeMap<TopicAndPartition, TimeSeriesRing<LagSample>>,
+    /// The records that wait in each partition with a lag.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    arrivals: BTreeMap<TopicAndPartition, arrivals::Arrivals>,
+    /// When its lag was last sampled.
+    #[serde(skip)]
+    sampled_at_ms: u64,
     /// The commits in each partition that it reads.
     #[serde(default)]
     commits: BTreeMap<TopicAndPartition, commits::CommitHistory>,
@@ -93,7 +100,7 @@ struct ObservedGroup {
     /// Whether its lag grew, at that check.
     #[serde(default)]
     is_lag_growing: bool,
-    /// The age of the oldest record that it had not committed, at that check.
+    /// The estimated age of the oldest record that it had not committed, at that check. It is for verdicts, and is not shown.
     #[serde(default)]
     behind_ms: Option<u64>,
     /// The records between its committed offsets and the starts of the logs.
@@ -132,6 +139,8 @@ pub(crate) struct TopicReader {
 
 /// The data that groups need from partitions and coordinators.
 pub(crate) trait ObservedGroupLookups {
+    /// The time of the view, in milliseconds.
+    fn now_ms(&self) -> u64;
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64>;
     /// The first offset in the leader's log.
     fn log_start(&self, _topic: &str, _partition: i32) -> Option<i64> {
@@ -460,6 +469,8 @@ impl ObservedGroup {
             rebalances: Arc::default(),
             owners: Arc::new(partition_owners(snapshot)),
             histories: BTreeMap::new(),
+            arrivals: BTreeMap::new(),
+            sampled_at_ms: 0,
             commits: BTreeMap::new(),
             commit_interval_ms: None,
             grew_at_ms: 0,
@@ -530,7 +541,7 @@ impl ObservedGroup {
             } else {
                 let per_minute = trends.iter().map(|trend| trend.committed_per_min).reduce(|sum, rate| sum + rate);
                 waiting.commits_per_s = per_minute.filter(|_| self.knows_commit_rate()).map(|rate| rate / 60);
-                waiting.behind_ms = trends.iter().filter_map(|trend| trend.behind_ms).max();
+                waiting.behind_ms = self.oldest_measured_ms(&trends, now_ms);
             }
         }
         input
@@ -547,6 +558,7 @@ impl ObservedGroup {
 
         size_of::<ObservedGroup>()
             + histories
+            + self.arrivals.values().map(arrivals::Arrivals::memory_bytes).sum::<usize>()
             + self.commits.len().next_multiple_of(MAP_NODE_ENTRIES)
                 * size_of::<(TopicAndPartition, commits::CommitHistory)>()
             + self.lag_history.memory_bytes()
@@ -668,7 +680,7 @@ impl ObservedGroup {
             name: Arc::clone(name),
             state: self.current_state(context),
             members: Some(self.snapshot.members.len()),
-            lag: self.lag,
+            lag: self.current_lag(context),
             stale_lag: None,
             is_lag_awaited: false,
             is_stuck: self.is_stuck && self.current_state(context) == GroupState::Stable,
@@ -692,7 +704,9 @@ impl ObservedGroup {
             GroupPartitionView {
                 owner: members.iter().position(|member| member.owns.contains(&name)),
                 follower: None,
-                behind_ms: committed.zip(end).and_then(|(committed, end)| self.time_lag_ms(&name, committed, end)),
+                age: committed
+                    .zip(end)
+                    .and_then(|(committed, end)| self.record_age(&name, committed, end, context.now_ms())),
                 stalled_ms: self.overdue_ms(&(Arc::clone(&name.topic), name.partition)),
                 lag_history: self.partition_lag_history(&name, samples),
                 committed,

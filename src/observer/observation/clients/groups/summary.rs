@@ -39,10 +39,11 @@ impl ObservedGroups {
         let rows = ranked.into_iter().map(|(_, known)| GroupSummary {
             row: known.row(&known.snapshot.group, HISTORY_SAMPLES, context),
             topics: known.topics(),
-            behind_ms: known.behind_ms.filter(|_| known.lag > Some(0)),
+            age: known.oldest_record_age(now_ms),
             trend: known.trend(now_ms),
             cause: None,
-            waiting_records: (!known.commits.is_empty()).then(|| known.waiting_records()),
+            waiting_records: (!known.commits.is_empty() && known.current_state(context) != GroupState::NoCoordinator)
+                .then(|| known.waiting_records()),
         });
         GroupSummaries { rows: rows.collect(), total: self.known.len() }
     }

@@ -4,6 +4,7 @@ use super::lag::PARTITION_SAMPLE_MS;
 use super::*;
 use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::group::record::CommittedOffset;
+use kafkarium_view::RecordAge;
 use kafkarium_view::{GroupLagTrend, STUCK_AFTER_MS};
 use std::cell::Cell;
 
@@ -11,6 +12,9 @@ use std::cell::Cell;
 struct FixedOffsetSource(Cell<Option<i32>>);
 
 impl ObservedGroupLookups for FixedOffsetSource {
+    fn now_ms(&self) -> u64 {
+        0
+    }
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(100)
     }
@@ -23,6 +27,9 @@ impl ObservedGroupLookups for FixedOffsetSource {
 struct GrowingOffsetSource(i64);
 
 impl ObservedGroupLookups for GrowingOffsetSource {
+    fn now_ms(&self) -> u64 {
+        18_000
+    }
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.0)
     }
@@ -168,8 +175,12 @@ fn the_time_lag_counts_from_when_the_offset_was_the_end() {
         context.0 += 10;
     }
     let detail = groups.view(&request(), &context).detail.expect("the first one");
-    let behind: Vec<_> = detail.partitions.iter().map(|one| (one.lag(), one.behind_ms)).collect();
-    assert_eq!(behind, [(Some(100), Some(18_000)), (Some(150), Some(28_000))], "the other is extrapolated");
+    let behind: Vec<_> = detail.partitions.iter().map(|one| (one.lag(), one.age)).collect();
+    assert_eq!(
+        behind,
+        [(Some(100), Some(RecordAge::Measured(16_000))), (Some(150), Some(RecordAge::AtLeast(18_000)))],
+        "the second was there before the first sample"
+    );
     assert_eq!(detail.partitions[0].lag_history.last(), Some(&90));
 }
 
@@ -237,6 +248,9 @@ struct PolledOffsetSource {
 }
 
 impl ObservedGroupLookups for PolledOffsetSource {
+    fn now_ms(&self) -> u64 {
+        0
+    }
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.end)
     }
