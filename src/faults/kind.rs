@@ -27,7 +27,7 @@ pub enum FaultKind {
     ConsumerSlow,
 }
 
-/// The category of the event that reports a fault: `sort` in JSON, and the lane of the timeline.
+/// The category of the event that reports a fault: `sort` in JSON, and its kind on the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FaultCategory {
     LinkCut,

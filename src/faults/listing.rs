@@ -4,6 +4,7 @@ use crate::{
     BrokerExit, CLIENTS, ConsumerFault, DiskFault, Fault, FaultEntry, FaultId, FaultKind, FaultSet, FaultTarget, Link,
     LinkFault, LinkFaultTable, LoginFault,
 };
+use kafkarium_base::format::format_counted_noun;
 use kafkarium_base::format::format_signed_duration;
 use kafkarium_base::time::Instant;
 use kafkarium_command::client_faults::FailRequestsArgs;
@@ -13,9 +14,6 @@ use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-
-/// The width of a badge on a broker's card, in cells.
-const BADGE_CELLS: usize = 9;
 
 /// A row of the list of faults. Both directions of a link share a row if they have the same faults.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,7 +120,7 @@ impl FaultRow<'_> {
             since_ms: since.as_millis(),
             undo: if is_alone { heal.to_string() } else { format!("undo {inject}") },
             links,
-            badges: badges(fault, &predicate),
+            badges: badges(fault, &predicate, self.held),
             consumer: match (fault, &self.entry.group) {
                 (Fault::Consumer(name, _), Some(group)) => {
                     Some(FaultyConsumer { name: name.clone(), group: group.clone() })
@@ -198,18 +196,21 @@ impl FaultRow<'_> {
     }
 }
 
-fn badges(fault: &Fault, text: &str) -> Vec<(BrokerId, String)> {
-    let short: String = text.chars().take(BADGE_CELLS).collect();
+/// The text of a fault on each broker's card. `held` is the number of messages that its link holds.
+fn badges(fault: &Fault, text: &str, held: usize) -> Vec<(BrokerId, String)> {
     match *fault {
         Fault::Link((from, to), fault) => {
             let badge = |other: BrokerId| match fault {
                 LinkFault::Cut if other == CLIENTS => "no client".to_owned(),
                 LinkFault::Cut => format!("cut {other}"),
-                _ => short.clone(),
+                LinkFault::Hold if held > 0 => format!("holds {}", format_counted_noun(held, "message")),
+                _ => text.to_owned(),
             };
             [(from, badge(to)), (to, badge(from))].into_iter().filter(|(end, _)| *end != CLIENTS).collect()
         }
-        Fault::Disk(id, _) | Fault::ClockSkew(id, _) | Fault::CertExpired(id) => vec![(id, short)],
+        Fault::Disk(id, _) => vec![(id, format!("disk {text}"))],
+        Fault::ClockSkew(id, _) => vec![(id, format!("clock {text}"))],
+        Fault::CertExpired(id) => vec![(id, format!("certificate {text}"))],
         // The card shows the state of the process.
         Fault::Down(..) | Fault::Suspended(_) => Vec::new(),
         Fault::DropMessages { .. } | Fault::FailRequests(_) | Fault::Login(..) | Fault::Consumer(..) => Vec::new(),

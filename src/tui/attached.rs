@@ -188,7 +188,7 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterSta
     let missing = match model.screen {
         Screen::Wire => {
             return Some((
-                "Requests and responses are shown only of a cluster that kafkarium hosts.".to_owned(),
+                "Requests and responses are shown only for a cluster that kafkarium hosts.".to_owned(),
                 vec!["Kafka does not report them to other clients.".to_owned()],
             ));
         }
@@ -196,8 +196,9 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterSta
             return Some((
                 "No faults here: another operator runs this cluster.".to_owned(),
                 vec![
-                    "To kill, suspend or cut off a broker takes the machine that it runs on, and no request of Kafka's does it.".to_owned(),
-                    "kafkarium hosts a cluster where all of it can be tried.".to_owned(),
+                    "Kafka has no request that kills, suspends or cuts off a broker. That needs access to its machine."
+                        .to_owned(),
+                    "kafkarium hosts a cluster on which you can try all of this.".to_owned(),
                 ],
             ));
         }

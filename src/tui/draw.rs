@@ -7,6 +7,7 @@
 //! ▲ ledger  …
 //! (screen)
 //! Timeline ─────────────────────────────────────────────────────────────────────────────
+//! (message)
 //! h l broker  K kill  p produce  c consume …                          : command  ? help
 //! ```
 //! Invariants: there is no other input, and the same input gives the same cells. The reduction to 16 colours and to
@@ -16,18 +17,18 @@ use super::headline::sentence::{HeadlineSeverity, HeadlineTextTone};
 use super::headline::{self};
 use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::{ClusterPane, Model, PressedKeyLabel};
-use super::numbers::{format_count, format_duration};
-use super::overlays::{self, Dialog, toast};
-use super::pen::{Pen, StyledText, styled, styled_width};
+use super::numbers::format_count;
+use super::overlays::{self, Dialog};
+use super::pen::{Pen, StyledText, styled};
 use super::screen::Screen;
 use super::screens::{FilterPrompt, error_pages, learn, records};
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use super::widgets::hints::KeyHintRow;
-use super::widgets::timeline;
+use super::widgets::{ledger_row, timeline};
 use super::{attached, glyphs, header};
 use crate::input::KeyCode;
 use crate::keymap::key_for_name;
-use kafkarium_view::{ClusterView, LedgerView, ViewTimeMode};
+use kafkarium_view::{ClusterView, ViewTimeMode};
 use ratatui::buffer::{Buffer, Cell};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
@@ -68,7 +69,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
         }
     }
     if let Some(y) = frame.ledger {
-        draw_ledger_row(pen, view, frame, y);
+        ledger_row::draw(pen, Rect { y, height: 1, ..frame.area }, view);
         attached::draw_missing_data_row(pen, model, view, frame, y);
     }
 
@@ -89,43 +90,32 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     if matches!(view.clock, ViewTimeMode::Rewound { .. }) {
         draw_past_view_marker(pen, frame);
     }
+    if let Some(toast) = model.toasts.last() {
+        toast.draw(pen, frame.message);
+    }
     draw_hints(pen, model, view, frame);
     draw_dialogs(pen, model, view, frame);
 }
 
-/// Dialogs and messages above the screen.
+/// The dialogs above the screen.
 fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    let below_header = Rect { y: frame.header + 1, height: frame.hints.saturating_sub(frame.header + 1), ..frame.area };
+    let top = frame.header + 1;
     let form_beside_records = model.visible_records_screen().and_then(|_| records::form_area(frame));
-    // Messages cover neither the legend, nor the newest part of the timeline, nor the keys of a dialog. Beside a form they are at the
-    // top or at the left.
-    let above_timeline = Rect { height: frame.timeline.y.saturating_sub(below_header.y + 1), ..below_header };
-    let has_form = matches!(model.overlays.last(), Some(Dialog::Form(_)));
-    if !has_form {
-        let row = Rect { width: frame.area.width * 3 / 4, height: 1, ..frame.timeline };
-        let others = toast::draw_confirmation(pen, &model.toasts, row);
-        toast::draw_newest_toasts(pen, &others, above_timeline, toast::ToastPosition::Bottom);
-    }
-
     for overlay in &model.overlays {
         // A user who produces sees the new record beside the form.
-        if let (Dialog::Form(_), Some(area)) = (overlay, form_beside_records) {
+        let is_form = matches!(overlay, Dialog::Form(_));
+        if let Some(area) = form_beside_records.filter(|_| is_form) {
             overlay.draw(pen, view, area);
             continue;
         }
-        pen.theme.grey_out(pen.buffer, below_header);
-        overlay.draw(pen, view, below_header);
+
+        // A form stays open after it has sent something, so the reply has to stay visible.
+        let bottom = if is_form { frame.message.y } else { frame.hints };
+        let area = Rect { y: top, height: bottom.saturating_sub(top), ..frame.area };
+        pen.theme.grey_out(pen.buffer, area);
+        overlay.draw(pen, view, area);
     }
     attached::draw_real_cluster_warning(pen, model, view, frame);
-
-    match form_beside_records.filter(|_| has_form) {
-        Some(form) => {
-            let left = Rect { width: form.x.saturating_sub(above_timeline.x), ..above_timeline };
-            toast::draw_newest_toasts(pen, &model.toasts, left, toast::ToastPosition::Bottom);
-        }
-        None if has_form => toast::draw_newest_toasts(pen, &model.toasts, below_header, toast::ToastPosition::Top),
-        None => {}
-    }
 }
 
 /// Marks a view of the past at the left edge of everything below the headline.
@@ -155,13 +145,13 @@ fn draw_playback_hints(pen: &mut Pen<'_>, model: &Model, frame: ScreenLayout) {
     let mut keys = vec![
         ("End", "live"),
         ("[ ]", "1 s"),
-        (", .", "picture"),
+        (", .", "step"),
         ("{ }", "event"),
         ("Space", if plays { "stop" } else { "play" }),
         ("w", "why?"),
     ];
     keys.extend((frame.width >= WidthBreakpoint::Medium).then_some(("m '", "mark")));
-    keys.push(("", "the past: changes are off"));
+    keys.push(("", "the past is read-only"));
     KeyHintRow::draw_global_keys(pen, frame).draw_keys(pen, &keys);
 }
 
@@ -208,81 +198,6 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
     let after = pen.draw_styled(at, y, available, &pieces);
     let after = pen.draw_text(after, y, end.saturating_sub(after), &more, theme.bold(ColorRole::Focus));
     pen.draw_styled_right(after + 1, end, y, &why_hint);
-}
-
-/// The lost, duplicated and reordered records of the program's own clients, and a broken rule of the cluster.
-fn draw_ledger_row(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout, y: u16) {
-    let Some(ledger) = view.ledger else { return };
-    let theme = pen.theme;
-    let broken = view.verdict.broken.as_ref();
-    let is_bad = broken.is_some() || ledger.lost > 0 || ledger.duplicated > 0 || ledger.reordered > 0;
-    let (glyph, role) = match (is_bad, ledger.unknown_since_ms) {
-        (true, _) => (glyphs::DEAD, ColorRole::Dead),
-        (false, Some(_)) => (glyphs::ATTENTION, ColorRole::Lag),
-        (false, None) => (glyphs::DONE, ColorRole::Sync),
-    };
-    let mut pieces = vec![styled(format!("{glyph} "), theme.bold(role))];
-    if let Some(broken) = broken {
-        pieces.push(styled(format!("{} broken   ", broken.rule), theme.bold(ColorRole::Dead)));
-    }
-
-    // On a narrow terminal there are fewer words, but always the losses.
-    let cells = frame.area.width.saturating_sub(2);
-    let available = cells.saturating_sub(styled_width(&pieces));
-    let counts = |length| ledger_pieces(theme, ledger, view.at_ms, length);
-    let mut longer_forms = [LedgerLength::Full, LedgerLength::Long, LedgerLength::Short].into_iter().map(counts);
-    let fitting = longer_forms.find(|form| styled_width(form) <= available);
-    pieces.extend(fitting.unwrap_or_else(|| counts(LedgerLength::Shortest)));
-    pen.draw_styled(frame.area.x + 1, y, cells, &pieces);
-}
-
-/// How many words the ledger's row has.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum LedgerLength {
-    Shortest,
-    Short,
-    Long,
-    Full,
-}
-
-/// The counts of the ledger with their words.
-fn ledger_pieces(theme: &Theme, ledger: LedgerView, now_ms: u64, length: LedgerLength) -> Vec<StyledText<'static>> {
-    let dim = theme.fg(ColorRole::Dim);
-    let strong = theme.bold(ColorRole::Text);
-    let acknowledged = if length == LedgerLength::Full { " records acknowledged" } else { " acknowledged" };
-    let mut pieces = vec![styled(format_count(ledger.acked), strong), styled(acknowledged, dim)];
-
-    if length > LedgerLength::Shortest {
-        let readable = ledger.readable.saturating_sub(ledger.unavailable);
-        pieces.extend([styled(format!("   {}", format_count(readable)), strong), styled(" readable", dim)]);
-    }
-    if ledger.unavailable > 0 {
-        pieces.push(styled(format!("   {} unavailable", format_count(ledger.unavailable)), theme.bold(ColorRole::Lag)));
-    }
-
-    let is_crowded = length == LedgerLength::Shortest && ledger.unavailable + ledger.unacked_sent > 0;
-    for (count, word) in [(ledger.lost, "lost"), (ledger.duplicated, "duplicated"), (ledger.reordered, "reordered")] {
-        if count == 0 && word != "lost" && is_crowded {
-            continue;
-        }
-        let style = if count > 0 { theme.bold(ColorRole::Dead) } else { strong };
-        pieces.extend([styled(format!("   {}", format_count(count)), style), styled(format!(" {word}"), dim)]);
-    }
-
-    if ledger.unacked_sent > 0 {
-        let found = format_count(ledger.unacked_found);
-        let sent = format_count(ledger.unacked_sent);
-        pieces.push(styled(format!("   acks=0: {found} of {sent} stored"), dim));
-    }
-    if let Some(since_ms) = ledger.unknown_since_ms {
-        let age = format_duration(now_ms.saturating_sub(since_ms));
-        let text = match length {
-            LedgerLength::Full | LedgerLength::Long => format!("   not known for sure since {age} ago"),
-            LedgerLength::Short | LedgerLength::Shortest => format!("   unknown for {age}"),
-        };
-        pieces.push(styled(text, theme.fg(ColorRole::Lag)));
-    }
-    pieces
 }
 
 fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {

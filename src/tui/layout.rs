@@ -4,7 +4,7 @@
 //! Each part is always at the same place.
 //!
 //! ```text
-//! header │ (tabs) │ headline │ (ledger) │ body │ timeline │ hints
+//! header │ (tabs) │ headline │ (ledger) │ body │ timeline │ (message) │ hints
 //! ```
 
 use ratatui::layout::Rect;
@@ -39,11 +39,11 @@ impl WidthBreakpoint {
 /// Classes of height.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HeightBreakpoint {
-    /// 16–29: no borders, one row of timeline.
+    /// 16–29: no borders, a timeline of up to 3 rows.
     Short,
     /// 30–39: a timeline of 4 rows.
     Middle,
-    /// 40 and more: a timeline of 6 rows.
+    /// 40 and more: a timeline of 6 rows or more.
     Tall,
 }
 
@@ -60,9 +60,11 @@ impl HeightBreakpoint {
 /// How many rows a screen leaves for the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimelineHeight {
+    /// As usual, but with events in words even at 80 × 24: for the first screen.
+    More,
     /// As usual for the height.
     Usual,
-    /// Lanes with names on a tall terminal, else one row: for screens that use every row.
+    /// Events in words on a tall terminal, else one row: for screens that use every row.
     Less,
     /// One row.
     Least,
@@ -87,6 +89,8 @@ pub struct ScreenLayout {
     /// The area of the screen.
     pub body: Rect,
     pub timeline: Rect,
+    /// The rows of a message; none without one.
+    pub message: Rect,
     /// Row of the hints.
     pub hints: u16,
     /// Whether this is the view beside a lesson: larger, with fewer elements.
@@ -112,6 +116,7 @@ impl ScreenLayout {
             ledger: None,
             body: area,
             timeline: none,
+            message: none,
             hints,
             is_lesson_view: true,
         }
@@ -126,11 +131,13 @@ impl ScreenLayout {
         let height = HeightBreakpoint::from_rows(area.height);
         let (headline, body_from) = if height == HeightBreakpoint::Short { (1, 2) } else { (2, 4) };
         let timeline = match (height, share) {
+            (HeightBreakpoint::Short, TimelineHeight::More) if area.height >= EVENT_ROWS_FROM => 3,
             (HeightBreakpoint::Short, _)
             | (_, TimelineHeight::Least)
             | (HeightBreakpoint::Middle, TimelineHeight::Less) => 1,
-            (HeightBreakpoint::Middle, TimelineHeight::Usual) | (HeightBreakpoint::Tall, TimelineHeight::Less) => 4,
-            (HeightBreakpoint::Tall, TimelineHeight::Usual) => 6,
+            (HeightBreakpoint::Middle, _) | (HeightBreakpoint::Tall, TimelineHeight::Less) => 4,
+            (HeightBreakpoint::Tall, _) if area.height >= HISTORY_ROWS_FROM => 8,
+            (HeightBreakpoint::Tall, _) => 6,
         };
         let hints = area.bottom() - 1;
         let timeline = Rect { x: area.x, y: hints - timeline, width: area.width, height: timeline };
@@ -145,6 +152,7 @@ impl ScreenLayout {
             ledger: (height != HeightBreakpoint::Short).then_some(area.y + 3),
             body: Rect { x: area.x, y: body_y, width: area.width, height: timeline.y.saturating_sub(body_y) },
             timeline,
+            message: Rect { y: hints, height: 0, ..area },
             hints,
             is_lesson_view: false,
         })
@@ -153,8 +161,29 @@ impl ScreenLayout {
 
 /// With fewer rows the tabs and the ledger have no rows of their own.
 const EXTRA_ROWS_FROM: u16 = 20;
+/// With fewer rows no screen lists events.
+const EVENT_ROWS_FROM: u16 = 24;
+/// From this height on, the timeline has two more rows for its histories.
+const HISTORY_ROWS_FROM: u16 = 50;
 
 impl ScreenLayout {
+    /// The same with rows for a message. They come from the timeline, which keeps its axis if `keeps_axis`, and then from the body.
+    #[must_use]
+    pub(crate) fn with_message_rows(self, rows: u16, keeps_axis: bool) -> ScreenLayout {
+        let from_timeline = rows.min(self.timeline.height.saturating_sub(keeps_axis.into()));
+        let from_body = rows - from_timeline;
+        ScreenLayout {
+            body: Rect { height: self.body.height.saturating_sub(from_body), ..self.body },
+            timeline: Rect {
+                y: self.timeline.y - from_body,
+                height: self.timeline.height - from_timeline,
+                ..self.timeline
+            },
+            message: Rect { y: self.hints - rows, height: rows, ..self.area },
+            ..self
+        }
+    }
+
     /// The same with a row for the tabs even if rows are scarce: the body then has one less.
     #[must_use]
     pub(crate) fn with_tabs_row(self) -> ScreenLayout {

@@ -3,6 +3,7 @@
 //! Invariants: only [`super::update`] changes it. It stores the names of selected items, never their positions.
 
 use super::headline;
+use super::headline::sentence::HeadlineSeverity;
 use super::layout::{ScreenLayout, TimelineHeight};
 use super::msg::CommandEffectPreview;
 use super::overlays::Dialog;
@@ -12,7 +13,8 @@ use super::screens::query::SqlScreen;
 use super::screens::records::RecordsScreen;
 use super::screens::{access, cluster, faults, groups, learn, partition, pipelines, quorum, topics, wire};
 use super::theme::{ColorDepth, Theme};
-use super::widgets::timeline::TimeAxis;
+use super::widgets::ledger_row;
+use super::widgets::timeline::{HISTORIES_FROM_ROWS, TimeAxis};
 use kafkarium_command::CommandDoc;
 use kafkarium_view::{ClusterView, ExplanationSubject, PartitionRow, ViewRequest};
 use ratatui::layout::Rect;
@@ -66,7 +68,7 @@ pub struct Model {
     pub access: access::AccessScreen,
     /// Dialogs, the top one last.
     pub overlays: Vec<Dialog>,
-    /// Short messages, the newest last.
+    /// Short messages. Only the last one, which is the newest, is shown.
     pub toasts: Vec<Toast>,
     /// The lines that were run, the newest last, without duplicates.
     pub history: Vec<String>,
@@ -148,15 +150,21 @@ impl Model {
 
     /// The frame for a view. Tabs and ledger have rows even at 80 × 24, but not in a lesson, which needs the rows for its text.
     pub(crate) fn layout_for_view(&self, area: Rect, view: &ClusterView) -> Option<ScreenLayout> {
-        let frame = ScreenLayout::new(area, self.timeline_height())?;
+        let mut frame = ScreenLayout::new(area, self.timeline_height())?;
+        if let Some(toast) = self.toasts.last() {
+            // A short confirmation may replace the axis, so that the body does not move while it shows the command's effect.
+            let rows = toast.height(area.width);
+            frame = frame.with_message_rows(rows, rows > 1 || toast.level != HeadlineSeverity::Good);
+        }
         if self.shows_only_lesson_picture() {
             let ledger = frame.ledger.map(|_| area.y);
             let y = area.y + u16::from(ledger.is_some());
             return Some(ScreenLayout { ledger, body: Rect { y, height: frame.timeline.y - y, ..area }, ..frame });
         }
+
         let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn && !self.is_in_page;
         let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.missing.is_empty());
-        let has_row = (view.ledger.is_some() || has_gaps) && !is_lesson;
+        let has_row = (ledger_row::has_content(view) || has_gaps) && !is_lesson;
         let frame = if is_lesson { frame } else { frame.with_tabs_row() };
         Some(if has_row { frame.with_ledger_row() } else { frame })
     }
@@ -212,6 +220,8 @@ impl Model {
     pub(crate) fn timeline_height(&self) -> TimelineHeight {
         if self.cluster.dense || self.shows_only_lesson_picture() {
             TimelineHeight::Least
+        } else if self.screen == Screen::Cluster && self.cluster.shows_scene {
+            TimelineHeight::Usual
         } else {
             self.screen.spec().timeline_height
         }
@@ -229,12 +239,13 @@ impl Model {
     /// the data of the screen. The window has as many rows as the terminal.
     pub fn view_request(&self) -> ViewRequest {
         let list = &self.cluster.list;
+        let shows_histories = self.layout().is_some_and(|frame| frame.timeline.height >= HISTORIES_FROM_ROWS);
         let mut request = ViewRequest {
             first_row: list.first,
             row_count: usize::from(self.area.height.max(16)),
             filter: list.active_filter().to_owned(),
             sort: self.cluster.sort,
-            opened: Some(self.cluster.expanded_topics.clone()),
+            opened: Some(&self.cluster.expanded_topics | &self.cluster.visited_topics),
             table_rows: cluster::table_capacity(self),
             selected: list.selected.clone(),
             explain: self.overlays.iter().rev().find_map(|overlay| match overlay {
@@ -244,7 +255,7 @@ impl Model {
             at_ms: self.past.map(|past| past.at_ms),
             end_ms: self.past.map(|past| past.end_ms),
             window_ms: self.timeline_span_ms(),
-            strip_samples: usize::from(self.area.width.clamp(60, 240)),
+            strip_samples: if shows_histories { usize::from(self.area.width.clamp(60, 240)) } else { 0 },
             spark_samples: 32,
             placement: self.overlays.iter().rev().find_map(|overlay| match overlay {
                 Dialog::Form(form) => form.placement_preview_request(),

@@ -1,6 +1,7 @@
 //! All writes of the console to a buffer, clipped.
 //!
-//! Invariants: nothing is written outside the buffer. Text is cut between characters, by its width in cells.
+//! Invariants: nothing is written outside the buffer. Text that is too long ends after a whole word or number, with `…`. Only a name or a value that
+//! is one long word is shortened within that word, which `…` marks too.
 //!
 //! Not here: layout.
 
@@ -11,6 +12,7 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 use std::borrow::Cow;
+use unicode_segmentation::UnicodeSegmentation;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// Text and its style.
@@ -41,8 +43,11 @@ pub(crate) fn styled_width(pieces: &[StyledText<'_>]) -> u16 {
     pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(width(text)))
 }
 
-/// `text` in at most `cells` cells, cut in the middle with `…`.
+/// A name in at most `cells` cells, cut in the middle with `…`. A text of three words or more is no name, and loses its last words.
 pub(crate) fn truncate_middle(text: &str, cells: u16) -> Cow<'_, str> {
+    if text.split_whitespace().nth(2).is_some() {
+        return truncate_end(text, cells);
+    }
     truncate_keeping_suffix(text, cells, cells.saturating_sub(1) / 3)
 }
 
@@ -57,7 +62,7 @@ fn truncate_keeping_suffix(text: &str, cells: u16, tail_cells: u16) -> Cow<'_, s
         return Cow::Borrowed(text);
     }
     if cells < 4 {
-        return Cow::Owned(text.chars().take(cells as usize).collect());
+        return truncate_end(text, cells);
     }
     let tail = &text[text.len() - fitting_byte_len(text.chars().rev(), tail_cells)..];
     let head = &text[..fitting_byte_len(text.chars(), cells - 1 - width(tail))];
@@ -72,6 +77,51 @@ fn fitting_byte_len(characters: impl Iterator<Item = char>, cells: u16) -> usize
         used <= usize::from(cells)
     };
     characters.take_while(fits).map(char::len_utf8).sum()
+}
+
+/// The units that stay with the number before them.
+const UNITS: [&str; 11] = ["%", "ms", "s", "m", "min", "h", "d", "B", "kB", "MB", "GB"];
+/// A longer run of letters or digits is no word but a value, in bytes.
+const WORD_BYTES_MAX: usize = 24;
+
+/// How many bytes of a text stay before `…` in `cells` cells; `None` if it fits, or if only blanks and lines do not.
+fn kept_byte_len(text: &str, cells: u16) -> Option<usize> {
+    // No character has more cells than bytes.
+    if text.len() <= usize::from(cells) {
+        return None;
+    }
+    let overflow = &text[fitting_byte_len(text.chars(), cells)..];
+    if !overflow.contains(|one: char| one.is_alphanumeric() || one == '%') || width(text) <= cells {
+        return None;
+    }
+
+    let room = fitting_byte_len(text.chars(), cells.saturating_sub(1));
+    let (start, word) = text.split_word_bound_indices().find(|(start, word)| start + word.len() > room)?;
+    let is_number = |word: &str| word.starts_with(|first: char| first.is_ascii_digit());
+    let is_first_word = !text[..start].contains(char::is_alphanumeric);
+    if !word.trim().is_empty() && (word.len() > WORD_BYTES_MAX || is_first_word && !is_number(word)) {
+        return Some(room);
+    }
+
+    // A number without its unit would mislead.
+    let kept = text[..start].trim_end();
+    let next = text[kept.len()..].trim_start().split_word_bounds().next().unwrap_or_default();
+    match kept.split_word_bound_indices().next_back() {
+        Some((number_start, last)) if is_number(last) && UNITS.contains(&next) => {
+            Some(kept[..number_start].trim_end().len())
+        }
+        _ => Some(kept.len()),
+    }
+}
+
+/// `text` in at most `cells` cells: as many whole words and numbers as fit, and `…`.
+pub(crate) fn truncate_end(text: &str, cells: u16) -> Cow<'_, str> {
+    match kept_byte_len(text, cells) {
+        _ if cells == 0 => "".into(),
+        Some(kept) => format!("{}…", &text[..kept]).into(),
+        None if width(text) <= cells => text.into(),
+        None => text[..fitting_byte_len(text.chars(), cells)].into(),
+    }
 }
 
 /// The beginning of a sentence: as many words as fit.
@@ -164,21 +214,52 @@ impl Pen<'_> {
         pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(self.text_width(text)))
     }
 
-    /// Writes `text` at (`x`, `y`), cut to `cells` cells. Returns the column after it.
+    /// Writes `text` at (`x`, `y`), shortened to `cells` cells as by [`truncate_end`]. Returns the column after it.
     pub(crate) fn draw_text(&mut self, x: u16, y: u16, cells: u16, text: &str, style: Style) -> u16 {
-        let area = self.buffer.area;
-        if y < area.top() || y >= area.bottom() || x < area.left() || x >= area.right() || cells == 0 {
-            return x;
+        let cells = cells.min(self.buffer.area.right().saturating_sub(x));
+        let text = self.text_for_terminal(text);
+        match kept_byte_len(&text, cells) {
+            Some(kept) => self.draw_clipped(x, y, cells, &format!("{}…", &text[..kept]), style),
+            None => self.draw_clipped(x, y, cells, &text, style),
         }
-        self.buffer.set_stringn(x, y, self.text_for_terminal(text), cells as usize, style).0
     }
 
-    /// Writes pieces side by side, cut to `cells` cells in all. Returns the column after them.
+    /// Writes the characters that fit into `cells` cells, for a text that the user scrolls. Returns the column after them.
+    pub(crate) fn draw_clipped(&mut self, x: u16, y: u16, cells: u16, text: &str, style: Style) -> u16 {
+        if !self.buffer.area.contains((x, y).into()) {
+            return x;
+        }
+        if !text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()) {
+            return self.buffer.set_stringn(x, y, text, cells.into(), style).0;
+        }
+
+        // Most texts are ASCII, which needs no search for graphemes and their widths.
+        let end =
+            x.saturating_add(cells.min(u16::try_from(text.len()).unwrap_or(u16::MAX))).min(self.buffer.area.right());
+        for (column, character) in (x..end).zip(text.chars()) {
+            self.buffer[(column, y)].set_char(character).set_style(style);
+        }
+        end
+    }
+
+    /// Writes pieces side by side, shortened like one text to `cells` cells. Returns the column after them.
     pub(crate) fn draw_styled(&mut self, x: u16, y: u16, cells: u16, pieces: &[StyledText<'_>]) -> u16 {
-        let end = x.saturating_add(cells);
+        let cells = cells.min(self.buffer.area.right().saturating_sub(x));
+        let mut remaining_bytes = None;
+        if self.styled_width(pieces) > cells {
+            let whole: String = pieces.iter().map(|(text, _)| self.text_for_terminal(text)).collect();
+            remaining_bytes = kept_byte_len(&whole, cells);
+        }
+
+        let end = x + cells;
         let mut at = x;
         for (text, style) in pieces {
-            at = self.draw_text(at, y, end.saturating_sub(at), text, *style);
+            let text = self.text_for_terminal(text);
+            if let Some(last_bytes) = remaining_bytes.filter(|bytes| *bytes <= text.len()) {
+                return self.draw_clipped(at, y, end - at, &format!("{}…", &text[..last_bytes]), *style);
+            }
+            remaining_bytes = remaining_bytes.map(|bytes| bytes - text.len());
+            at = self.draw_clipped(at, y, end - at, &text, *style);
         }
         at
     }
@@ -224,7 +305,14 @@ impl Pen<'_> {
 
     /// Writes a text in the width of an area, from row `y` to the area's end at most. Returns the row after it.
     pub(crate) fn draw_paragraph(&mut self, area: Rect, mut y: u16, text: &str, style: Style) -> u16 {
-        for line in wrap(text, area.width).iter().take(area.bottom().saturating_sub(y).into()) {
+        let rows = usize::from(area.bottom().saturating_sub(y));
+        let mut lines = wrap(text, area.width);
+        if lines.len() > rows && rows > 0 {
+            // The last row gets the rest, and so ends with `…`.
+            let rest = lines.split_off(rows - 1).join(" ");
+            lines.push(rest);
+        }
+        for line in lines.iter().take(rows) {
             self.draw_text(area.x, y, area.width, line, style);
             y += 1;
         }
@@ -237,11 +325,13 @@ impl Pen<'_> {
         self.draw_text(x, y, 1, SELECTED, self.theme.fg(ColorRole::Focus));
     }
 
-    /// Repeats a glyph over `cells` cells.
+    /// Repeats a glyph of one cell over `cells` cells.
     pub(crate) fn draw_repeated_glyph(&mut self, x: u16, y: u16, cells: u16, glyph: &str, style: Style) -> u16 {
         let end = x.saturating_add(cells).min(self.buffer.area.right());
         for column in x..end {
-            self.draw_text(column, y, 1, glyph, style);
+            if let Some(cell) = self.buffer.cell_mut((column, y)) {
+                cell.set_symbol(glyph).set_style(style);
+            }
         }
         end.max(x)
     }
@@ -390,10 +480,42 @@ mod tests {
     fn names_keep_their_end() {
         assert_eq!(truncate_middle("inventory-1", 10), "invent…y-1");
         assert_eq!(truncate_middle("orders-0", 8), "orders-0");
-        assert_eq!(truncate_middle("orders-0", 2), "or");
+        assert_eq!(truncate_middle("orders-0", 2), "o…");
         assert!(width(&truncate_middle("données-客户-17", 9)) <= 9);
         assert_eq!(truncate_partition_name("shop-streams-texts-0", 10), "sho…exts-0");
         assert_eq!(width(&truncate_partition_name("客户客户客户客户", 9)), 9);
+    }
+
+    #[test]
+    fn text_ends_after_a_whole_word_or_number() {
+        for (text, cells, expected) in [
+            ("another leads its partition", 19, "another leads its…"),
+            ("lag 12,345 records", 9, "lag…"),
+            ("12,345", 5, "…"),
+            ("loses 50 %", 9, "loses…"),
+            ("takes 300 ms now", 11, "takes…"),
+            ("takes 300 ms now", 13, "takes 300 ms…"),
+            ("inventory", 6, "inven…"),
+            ("id aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa", 8, "id aaaa…"),
+            ("now ────", 5, "now ─"),
+            ("客户 客户", 6, "客户…"),
+            ("fits", 4, "fits"),
+        ] {
+            assert_eq!(truncate_end(text, cells), expected);
+
+            // Pieces are shortened like one text, wherever they are split.
+            for (split, _) in text.char_indices() {
+                let mut buffer = Buffer::empty(Rect::new(0, 0, cells, 1));
+                let mut pen = Pen { buffer: &mut buffer, theme: &Theme::default() };
+                pen.draw_styled(
+                    0,
+                    0,
+                    99,
+                    &[styled(&text[..split], Style::new()), styled(&text[split..], Style::new())],
+                );
+                assert_eq!(crate::screenshot::to_text(&buffer).trim_end(), expected, "split at {split}");
+            }
+        }
     }
 
     #[test]

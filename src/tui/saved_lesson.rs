@@ -30,7 +30,7 @@ pub fn lesson_text_and_message(
     Ok(match history.seed {
         None => (draft, format!("Wrote {shown}; kafkarium play {shown} --live plays it.")),
         Some(_) if kafkarium_lessons::lesson_duration(&history) > REPLAY_MAX => {
-            (draft, format!("Wrote {shown}; kafkarium play {shown} --update puts the answers in."))
+            (draft, format!("Wrote {shown}; kafkarium play {shown} --update adds the output."))
         }
         Some(_) => match replay(shown, &draft) {
             Ok(text) => (text, format!("Wrote {shown}; kafkarium play {shown} --check passes.")),

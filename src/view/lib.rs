@@ -565,7 +565,7 @@ pub struct TimelineEvent {
     pub partition: Option<PartitionName>,
 }
 
-/// Kinds of event; each has a lane, a glyph and a severity.
+/// Kinds of event; each has a glyph and a severity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TimelineEventKind {
     /// A broker was killed, lost power or crashed.

@@ -2,7 +2,7 @@
 //!
 //! Not here: the layout and the painters (`tui/scene`).
 
-use super::{BrokerId, PartitionDetailView};
+use super::{BrokerId, ClusterView, PartitionDetailView, PipelineGraph};
 use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +22,14 @@ pub struct SceneTopicView {
     pub partitions: Vec<(PartitionDetailView, Option<u64>)>,
     /// The values of records by partition, broker and offset. Only a simulated cluster has them, for short logs and short texts.
     pub values: BTreeMap<(i32, BrokerId, i64), String>,
+}
+
+impl ClusterView {
+    /// The pipelines, unless they only name the clients of the scene below the groups of the Cluster screen. That scene depends on the free
+    /// rows of a terminal, and the findings and the headline must not.
+    pub fn pipelines_for_findings(&self) -> Option<&PipelineGraph> {
+        self.pipelines.as_deref().filter(|_| self.scene.is_none() || self.group_summaries.is_none())
+    }
 }
 
 /// A term that the scene shows only on request.

@@ -136,7 +136,7 @@ fn choose_subject<'a>(view: &ClusterView, findings: &'a [Finding], worst: Option
     let selected_group = selected_group.map(|group| ExplanationSubject::Group(group.name.clone()));
     let activity = || groups::rebalance_headline(view).or_else(|| quorum::new_controller_headline(view));
     let is_of_screen = |finding: &Finding| match finding.problem {
-        Problem::Bottleneck { .. } | Problem::Throttled(_) => view.pipelines.is_some(),
+        Problem::Bottleneck { .. } | Problem::Throttled(_) => view.pipelines_for_findings().is_some(),
         Problem::NoSpareVoter(_) => view.quorum.is_some(),
         _ => false,
     };

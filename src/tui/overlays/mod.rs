@@ -186,7 +186,7 @@ pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &
             skip
         })
         .collect();
-    pen.draw_text(x, y, inner, &shown, theme.bold(ColorRole::Text));
+    pen.draw_clipped(x, y, inner, &shown, theme.bold(ColorRole::Text));
     if focused {
         let at = x + u16::try_from(input.visual_cursor().max(scroll) - scroll).unwrap_or(inner).min(inner);
         let style = theme.fg(ColorRole::Text).add_modifier(ratatui::style::Modifier::REVERSED);

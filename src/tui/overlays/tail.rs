@@ -101,7 +101,7 @@ impl TopicTailDialog {
         ];
         if self.skipped > 0 {
             head.push(styled(
-                format!("   {} skipped, they came too fast", format_count(self.skipped)),
+                format!("   {} skipped because they arrived too fast", format_count(self.skipped)),
                 theme.fg(ColorRole::Lag),
             ));
         }
@@ -141,7 +141,7 @@ impl TopicTailDialog {
             }
             let time = format_time_of_day(record.timestamp_ms, view.utc_offset_s, 3);
             let key = record.key.as_deref().unwrap_or("–");
-            let key: String = to_single_line(key).chars().take(16).collect();
+            let key = crate::pen::truncate_middle(&to_single_line(key), 16).into_owned();
             let value = record.value.as_deref().unwrap_or("∅");
             pen.draw_styled(
                 area.x,

@@ -1,14 +1,22 @@
-//! Messages for six seconds: a short confirmation in one row, and at most two others at the bottom right. Errors stay until `Esc`.
+//! Messages: the newest one has rows of its own above the hints, for six seconds. An error stays until `Esc` or the next message.
+//!
+//! Invariant: a message covers nothing, because the layout makes room for it ([`Toast::height`]).
 
 use crate::glyphs;
 use crate::headline::sentence::HeadlineSeverity;
-use crate::pen::{Pen, width, wrap};
+use crate::pen::{Pen, styled, width, wrap};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_view::{BrokerId, PartitionName};
 use ratatui::layout::Rect;
 
 /// How long a message stays, in real time.
 pub(crate) const DURATION_MS: u64 = 6_000;
+/// An error that was shown for less than this has not been read, in real time.
+const READING_MS: u64 = 1_000;
+/// The most rows of a message.
+const ROWS_MAX: usize = 5;
+/// The columns before its text, for its symbol.
+const TEXT_INDENT: u16 = 3;
 
 /// A message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,85 +47,73 @@ impl Toast {
     pub(crate) fn has_jump_target(&self) -> bool {
         self.partition.is_some() || self.broker.is_some()
     }
-}
 
-/// The position of messages at the right of an area.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ToastPosition {
-    /// From the top down: one that fits.
-    Top,
-    /// From the bottom up, the newest lowest.
-    Bottom,
-}
-
-/// Draws the newest confirmation that fits into `row`, so that it does not cover its command's effect. Returns the messages that need a box.
-pub(crate) fn draw_confirmation(pen: &mut Pen<'_>, toasts: &[Toast], row: Rect) -> Vec<Toast> {
-    let (short, others): (Vec<Toast>, Vec<Toast>) = toasts.iter().cloned().partition(|toast| {
-        let is_one_line = toast.body.is_empty() && !toast.title.contains('\n') && width(&toast.title) <= row.width - 4;
-        toast.level == HeadlineSeverity::Good && is_one_line && !has_key_hints(toast)
-    });
-    if let Some(toast) = short.last() {
-        let text = format!(" {} {} ", glyphs::DONE, toast.title);
-        pen.draw_text(row.x, row.y, row.width, &text, pen.theme.badge_style(ColorRole::Sync));
+    /// Whether it is an error that came so shortly before `now_ms` that it is shown again after the next message.
+    pub(crate) fn is_unread_error(&self, now_ms: u64) -> bool {
+        self.level == HeadlineSeverity::Bad && now_ms.saturating_sub(self.shown_at_ms) < READING_MS
     }
-    others
-}
 
-/// Draws the newest two, or the newest one at the top.
-pub(crate) fn draw_newest_toasts(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosition) {
-    let cells = 46.min(area.width);
-    let mut bottom = area.bottom();
-    for toast in toasts.iter().rev().take(if position == ToastPosition::Top { 1 } else { 2 }) {
-        let lines = build_lines(toast, cells.saturating_sub(4));
-        let height = lines.len() as u16 + 2 + u16::from(has_key_hints(toast));
-        let Some(y) = bottom.checked_sub(height).filter(|y| *y >= area.y) else { return };
-        let y = if position == ToastPosition::Top { area.y } else { y };
-        draw_toast(pen, toast, &lines, Rect { x: area.right() - cells, y, width: cells, height });
-        bottom = y;
+    /// The rows that it needs on a terminal of this width.
+    pub(crate) fn height(&self, columns: u16) -> u16 {
+        self.lines(columns).len() as u16
     }
-}
 
-fn has_key_hints(toast: &Toast) -> bool {
-    toast.has_jump_target() || toast.level == HeadlineSeverity::Bad
-}
-
-fn level_color_and_glyph(level: HeadlineSeverity) -> (ColorRole, &'static str) {
-    match level {
-        HeadlineSeverity::Good => (ColorRole::Sync, glyphs::DONE),
-        HeadlineSeverity::Notice | HeadlineSeverity::InProgress | HeadlineSeverity::Unknown => {
-            (ColorRole::Lag, glyphs::ATTENTION)
+    /// The keys that act on it, each with its effect.
+    fn key_hints(&self) -> &'static [(&'static str, &'static str)] {
+        match self.level {
+            _ if self.has_jump_target() => &[("  '", " go there"), ("  Esc", " dismiss")],
+            HeadlineSeverity::Bad => &[("  Esc", " dismiss")],
+            _ => &[],
         }
-        HeadlineSeverity::Bad => (ColorRole::Dead, glyphs::DEAD),
     }
-}
 
-/// The lines of a message, each with whether it belongs to the title.
-fn build_lines(toast: &Toast, cells: u16) -> Vec<(String, bool)> {
-    let title = wrap(&format!("{} {}", level_color_and_glyph(toast.level).1, toast.title), cells);
-    let mut lines: Vec<(String, bool)> = title.into_iter().map(|line| (line, true)).collect();
-    if !toast.body.is_empty() {
-        lines.extend(wrap(&toast.body, cells).into_iter().map(|line| (line, false)));
-    }
-    lines.truncate(6);
-    lines
-}
-
-fn draw_toast(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], area: Rect) {
-    let theme = pen.theme;
-    let role = level_color_and_glyph(toast.level).0;
-    pen.clear(area, ThemeBackgroundRole::Canvas);
-    let inside = pen.draw_border(area, theme.fg(role), false, &[], &[]);
-    let cells = area.width.saturating_sub(4);
-    for (y, (line, strong)) in (inside.y..).zip(lines) {
-        let style = if *strong { theme.bold(role) } else { theme.fg(ColorRole::Text) };
-        pen.draw_text(inside.x + 1, y, cells, line, style);
-    }
-    if has_key_hints(toast) {
-        let mut pieces = Vec::new();
-        if toast.has_jump_target() {
-            pieces.extend(theme.styled_key_hint("'", " go there   "));
+    /// Its text at the left of the keys: title and body in one line if they fit.
+    fn lines(&self, columns: u16) -> Vec<ToastLine> {
+        let hint_cells: u16 = self.key_hints().iter().map(|(key, label)| width(key) + width(label)).sum();
+        let cells = columns.saturating_sub(TEXT_INDENT + hint_cells + 1);
+        let line = |title: String, body: String| ToastLine { title, body };
+        let is_single_line = !self.title.contains('\n') && !self.body.contains('\n');
+        if is_single_line && width(&self.title).saturating_add(width(&self.body)).saturating_add(2) <= cells {
+            return vec![line(format!("{}  ", self.title), self.body.clone())];
         }
-        pieces.extend(theme.styled_key_hint("Esc", " dismiss"));
-        pen.draw_styled(inside.x + 1, inside.bottom() - 1, cells, &pieces);
+
+        let mut lines: Vec<ToastLine> =
+            wrap(&self.title, cells).into_iter().map(|title| line(title, String::new())).collect();
+        if !self.body.is_empty() {
+            lines.extend(wrap(&self.body, cells).into_iter().map(|body| line(String::new(), body)));
+        }
+        if lines.len() > ROWS_MAX {
+            lines.truncate(ROWS_MAX);
+            lines[ROWS_MAX - 1].body.push('…');
+        }
+        lines
     }
+
+    /// Draws it into the rows that the layout has for it.
+    pub(crate) fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
+        let theme = pen.theme;
+        let (glyph, role) = match self.level {
+            HeadlineSeverity::Good => (glyphs::DONE, ColorRole::Sync),
+            HeadlineSeverity::Notice | HeadlineSeverity::InProgress | HeadlineSeverity::Unknown => {
+                (glyphs::ATTENTION, ColorRole::Lag)
+            }
+            HeadlineSeverity::Bad => (glyphs::DEAD, ColorRole::Dead),
+        };
+        pen.clear(area, ThemeBackgroundRole::Raised);
+        pen.draw_text(area.x + 1, area.y, 1, glyph, theme.bold(role));
+
+        for (line, y) in self.lines(area.width).into_iter().zip(area.y..area.bottom()) {
+            let pieces = [styled(line.title, theme.bold(role)), styled(line.body, theme.fg(ColorRole::Text))];
+            pen.draw_styled(area.x + TEXT_INDENT, y, area.width - TEXT_INDENT, &pieces);
+        }
+        let hints: Vec<_> =
+            self.key_hints().iter().flat_map(|(key, label)| theme.styled_key_hint(*key, *label)).collect();
+        pen.draw_styled_right(area.x, area.right() - 1, area.bottom() - 1, &hints);
+    }
+}
+
+/// A row of a message, with a part of its title, of its body, or both.
+struct ToastLine {
+    title: String,
+    body: String,
 }

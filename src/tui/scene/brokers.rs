@@ -1,13 +1,14 @@
 //! The brokers of a scene, with their logs as rows of records.
 //!
-//! Invariant: an offset of a partition is in the same column on every broker.
+//! Invariants: an offset of a partition is in the same column on every broker. All records of a cell are on the same replicas and on the same
+//! side of the high watermark, so no scale hides a record that only one replica has.
 
 use super::{Scene, SceneInput, SceneLogRange, SceneShape, SceneSymbol, row_inside, skip_columns};
 use crate::glyphs;
 use crate::numbers::format_count;
 use crate::pen::{to_single_line, truncate_partition_name, width};
 use crate::theme::ColorRole;
-use crate::widgets::{controller_row, mark};
+use crate::widgets::{controller_row, fault_summary, mark};
 use kafkarium_view::{
     BrokerCard, BrokerState, PartitionDetailView, QuorumRoleView, ReplicaLogView, SCENE_VALUES_MAX, SceneLayer,
     TruncationStage,
@@ -74,8 +75,9 @@ fn describe_broker(input: &SceneInput<'_>, card: &BrokerCard) -> (&'static str, 
     let mut partitions = input.partitions().map(|(_, partition)| partition);
     if card.state != BrokerState::Running {
         let state = mark::broker_indicator(card);
-        // The legend does not explain fencing.
-        return (state.glyph, if card.state == BrokerState::Fenced { "excluded" } else { state.label }, state.role);
+        // The scene's own legend does not explain fencing.
+        let is_unexplained = card.state == BrokerState::Fenced && !input.geometry.legend.is_empty();
+        return (state.glyph, if is_unexplained { "excluded" } else { state.label }, state.role);
     }
 
     match partitions.find(|partition| partition.replicas.iter().any(|replica| replica.broker == card.id)) {
@@ -135,9 +137,8 @@ fn add_frame(scene: &mut Scene, input: &SceneInput<'_>, card: &BrokerCard, area:
     if is_controller {
         notes.push((format!(" {} controller ", glyphs::CONTROLLER), ColorRole::Lead));
     }
-    for fault in &card.faults {
-        let kind = mark::fault_indicator(fault.kind);
-        notes.push((format!(" {} {} ", kind.glyph, fault.text), kind.role));
+    for fault in fault_summary::summarize(input.view, card) {
+        notes.push((format!(" {} ", fault.longest_fitting(area.width / 2)), fault.role));
     }
     if let Some(rack) = card.rack.as_ref().filter(|_| input.geometry.racks.is_empty()) {
         notes.push((format!(" rack {rack} "), border));
@@ -200,9 +201,8 @@ fn peak_records_per_s(input: &SceneInput<'_>) -> u64 {
 
 /// The offsets of a partition's cells.
 struct OffsetAxis {
-    first: i64,
-    records_per_cell: i64,
-    count: u16,
+    /// The first offset of each cell, and the offset after the last cell. It is never empty.
+    boundaries: Vec<i64>,
     /// The columns of a cell, with the space after it.
     pitch: u16,
     /// Whether each record has its value beside it.
@@ -222,17 +222,41 @@ impl OffsetAxis {
         let records_per_cell = columns.records_per_cell;
 
         // A long diverged log does not push the leader's records out of view.
-        let end = end.min(partition.log_end().unwrap_or(end) + i64::from(count / 2) * records_per_cell);
+        let visible_end = end.min(partition.log_end().unwrap_or(end) + i64::from(count / 2) * records_per_cell);
 
-        // The row moves by a third at a time: if it moved by one cell, a full row would never change.
+        // The row moves by a third at a time: if it moved by one cell, a full row would never change. It leaves room for the cells that
+        // a high watermark and a log end usually split off.
+        let whole_cells = i64::from(if records_per_cell > 1 { count.saturating_sub(2).max(1) } else { count });
         let step = i64::from(count / 3).max(1);
         let first_cell = start / records_per_cell;
-        let end_cell = (end + records_per_cell - 1) / records_per_cell;
-        let excess_cells = (end_cell - first_cell - i64::from(count)).max(0);
+        let end_cell = (visible_end + records_per_cell - 1) / records_per_cell;
+        let excess_cells = (end_cell - first_cell - whole_cells).max(0);
         let skipped_cells = (excess_cells + step - 1) / step * step;
         let first = (first_cell + skipped_cells) * records_per_cell;
-        OffsetAxis { first, records_per_cell, count, pitch, has_values: value_pitch.is_some() }
+
+        let whole = (0..=i64::from(count)).map(|index| first + index * records_per_cell);
+        let splits = significant_offsets(partition).filter(|offset| *offset > first);
+        let mut boundaries: Vec<i64> = whole.chain(splits).collect();
+        boundaries.sort_unstable();
+        boundaries.dedup();
+
+        // With more splits than usual, the oldest cells give way.
+        let needed_cells = boundaries.partition_point(|offset| *offset < visible_end);
+        boundaries.drain(..needed_cells.saturating_sub(count.into()));
+        boundaries.truncate(usize::from(count) + 1);
+        OffsetAxis { boundaries, pitch, has_values: value_pitch.is_some() }
     }
+
+    fn first(&self) -> i64 {
+        self.boundaries[0]
+    }
+}
+
+/// The offsets at which the replicas of a partition begin to differ, or its records are no longer committed.
+fn significant_offsets(partition: &PartitionDetailView) -> impl Iterator<Item = i64> {
+    let of_replicas = partition.replicas.iter().flat_map(|replica| [replica.log_end, replica.diverges_at]).flatten();
+    let truncated = truncated_offsets(partition).into_iter().flat_map(|offsets| [offsets.start, offsets.end]);
+    of_replicas.chain(partition.high_watermark).chain(truncated)
 }
 
 /// The columns of a cell with its value, if the whole log fits in that way. A stream of records has no values, since
@@ -336,28 +360,26 @@ fn add_records(
         return;
     };
 
-    if axis.first > replica.log_start {
+    if axis.first() > replica.log_start {
         scene.add_text(Rect::new(row.x - 1, row.y, 1, 1), "…", ColorRole::Faint, false);
     }
-    if log_end <= axis.first && replica.behind > 0 && !replica.in_isr {
-        scene.add_text(row, &format!("{} missing", format_count(replica.behind)), ColorRole::Lag, false);
-        return;
+    if log_end <= axis.first() && axis.first() > replica.log_start {
+        return add_log_before_axis(scene, input, partition, replica, row);
     }
 
     let is_dead = input.card(replica.broker).is_none_or(|card| card.state.is_dead());
     let has_watermark = input.has_layer(SceneLayer::HighWatermark) && partition.leader == Some(replica.broker);
 
-    // The high watermark can be behind the last cell, so the loop takes one more step.
-    for index in 0..=axis.count {
-        let first = axis.first + i64::from(index) * axis.records_per_cell;
-        let cell = first..first + axis.records_per_cell;
-        let at = Position::new(row.x + index * axis.pitch, row.y);
-        if has_watermark && partition.high_watermark.is_some_and(|offset| cell.contains(&offset)) {
-            scene.add_symbol(Position { x: at.x - 1, ..at }, SceneSymbol::HighWatermark, ColorRole::Text);
-        }
+    let watermark_index = axis.boundaries.iter().position(|offset| Some(*offset) == partition.high_watermark);
+    if let Some(index) = watermark_index.filter(|_| has_watermark) {
+        let at = Position::new(row.x + index as u16 * axis.pitch - 1, row.y);
+        scene.add_symbol(at, SceneSymbol::HighWatermark, ColorRole::Text);
+    }
 
-        let content = cell_content(partition, replica, &cell).filter(|_| index < axis.count);
-        let Some((symbol, offsets)) = content else { continue };
+    for (index, ends) in (0..).zip(axis.boundaries.windows(2)) {
+        let first = ends[0];
+        let at = Position::new(row.x + index * axis.pitch, row.y);
+        let Some((symbol, offsets)) = cell_content(partition, replica, &(first..ends[1])) else { continue };
         // A lesson that asks what will happen must not show the answer.
         let symbol = if symbol == SceneSymbol::Diverged && input.view.awaits_prediction() {
             SceneSymbol::Uncommitted
@@ -378,5 +400,23 @@ fn add_records(
 
         let log = Some(SceneLogRange { broker: replica.broker, partition: partition.name.partition, offsets });
         scene.shapes.push(SceneShape::Symbol { at, symbol, role, log });
+    }
+}
+
+/// Describes a log that ends before the first cell: the records that only it has, and those that it lacks.
+fn add_log_before_axis(
+    scene: &mut Scene,
+    input: &SceneInput<'_>,
+    partition: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    mut row: Rect,
+) {
+    let diverged = replica.diverges_at.zip(replica.log_end).filter(|_| !input.view.awaits_prediction());
+    if let Some((from, to)) = diverged {
+        let text = format!("{} only here", format_count(to.abs_diff(from)));
+        row = skip_columns(scene.add_text(row, &text, ColorRole::Dead, false), 2);
+    }
+    if replica.behind > 0 && partition.leader != Some(replica.broker) {
+        scene.add_text(row, &format!("{} missing", format_count(replica.behind)), ColorRole::Lag, false);
     }
 }

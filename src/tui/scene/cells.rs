@@ -16,7 +16,7 @@ const DOWN: u8 = 8;
 const LINES: [&str; 16] = [" ", "─", "─", "─", "│", "╯", "╰", "┴", "│", "╮", "╭", "┬", "│", "┤", "├", "┼"];
 
 impl SceneSymbol {
-    fn glyph(self) -> &'static str {
+    pub(crate) fn glyph(self) -> &'static str {
         match self {
             SceneSymbol::Committed => glyphs::RECORD,
             SceneSymbol::Uncommitted => glyphs::UNCOMMITTED_RECORD,

@@ -20,12 +20,20 @@ const VERTICAL_RIGHT_LANE: u16 = 5;
 /// The columns at the right of the brokers in which the links of followers run.
 const FOLLOWER_LANE: u16 = 3;
 
+/// Whether a scene has its sentence, its legend and the dedicated controllers, or the screen around it shows them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum SceneText {
+    Included,
+    LeftOut,
+}
+
 /// How much of the brokers is drawn.
 #[derive(Debug, Clone, Copy)]
 struct SceneDensity {
     partitions: u16,
     has_boxes: bool,
     rack_frames: u16,
+    text: SceneText,
 }
 
 impl SceneDensity {
@@ -36,24 +44,27 @@ impl SceneDensity {
     /// The least rows of the whole scene. The names of partitions need a second row of the legend. More than three
     /// partitions leave room for the sentence, the legend and the quorum.
     fn height(self, brokers: u16) -> u16 {
-        let text_rows = 2 + u16::from(self.partitions > 1) + 4 * u16::from(self.partitions > 3);
+        let text_rows = match self.text {
+            SceneText::Included => 2 + u16::from(self.partitions > 1) + 4 * u16::from(self.partitions > 3),
+            SceneText::LeftOut => 0,
+        };
         brokers.saturating_mul(self.broker_height()).saturating_add(2 * self.rack_frames + text_rows)
     }
 
     /// The most detailed one that fits.
-    fn choose(cards: &[&BrokerCard], partitions: u16, area: Rect) -> SceneDensity {
+    fn choose(cards: &[&BrokerCard], partitions: u16, area: Rect, text: SceneText) -> SceneDensity {
         let racks = cards.chunk_by(|one, next| one.rack == next.rack).filter(|rack| rack[0].rack.is_some()).count();
         let partitions_max = if area.width >= ROOMY_WIDTH { partitions } else { 1 };
 
         for rack_frames in [racks as u16, 0] {
             for partitions in (1..=partitions_max).rev() {
-                let density = SceneDensity { partitions, has_boxes: true, rack_frames };
+                let density = SceneDensity { partitions, has_boxes: true, rack_frames, text };
                 if density.height(cards.len() as u16) <= area.height {
                     return density;
                 }
             }
         }
-        SceneDensity { partitions: 1, has_boxes: false, rack_frames: 0 }
+        SceneDensity { partitions: 1, has_boxes: false, rack_frames: 0, text }
     }
 }
 
@@ -78,6 +89,18 @@ enum RowUse {
     BlankAboveBrokers,
     /// A blank row above and below the logs in each broker's box.
     BrokerPadding,
+}
+
+impl RowUse {
+    fn is_for_text(self) -> bool {
+        use RowUse::{
+            BlankAboveLegend, LastLegendRow, LongLegendRow, NarrowSentenceRow, SecondLegendRow, WideSentenceRow,
+        };
+        matches!(
+            self,
+            NarrowSentenceRow | WideSentenceRow | SecondLegendRow | LongLegendRow | LastLegendRow | BlankAboveLegend
+        )
+    }
 }
 
 /// The order in which spare rows are used: content first, then borders, then blank rows. A use that does not fit is skipped, so a later
@@ -129,10 +152,15 @@ impl SceneRows {
         let RowNeeds { density, brokers, has_controllers, has_layers } = *needs;
         let is_narrow = area.width < ROOMY_WIDTH;
         let has_partition_names = density.partitions > 1;
-        let mut rows = SceneRows { sentence: 1, legend: 1 + u16::from(has_partition_names), ..SceneRows::default() };
+        let has_text = density.text == SceneText::Included;
+        let mut rows = SceneRows::default();
+        if has_text {
+            rows.sentence = 1;
+            rows.legend = 1 + u16::from(has_partition_names);
+        }
         let mut spare = area.height - density.height(brokers);
 
-        for row_use in ROW_PRIORITY {
+        for row_use in ROW_PRIORITY.into_iter().filter(|row_use| has_text || !row_use.is_for_text()) {
             // Whether the use applies, the rows that it costs in all, the part that grows, and by how much.
             let (applies, cost, part, growth) = match row_use {
                 RowUse::VerticalLayout => {
@@ -185,15 +213,21 @@ pub(super) struct SceneGeometry<'a> {
 }
 
 impl<'a> SceneGeometry<'a> {
-    pub(super) fn new(view: &'a ClusterView, topic: &'a SceneTopicView, options: &SceneOptions, area: Rect) -> Self {
+    pub(super) fn new(
+        view: &'a ClusterView,
+        topic: &'a SceneTopicView,
+        options: &SceneOptions,
+        area: Rect,
+        text: SceneText,
+    ) -> Self {
         let width = area.width.min(WIDTH_MAX);
         let area = Rect { x: area.x + (area.width - width) / 2, width, ..area };
-        let has_controllers = !view.controllers.is_empty();
+        let has_controllers = !view.controllers.is_empty() && text == SceneText::Included;
 
         let mut cards: Vec<&BrokerCard> = view.brokers.iter().collect();
         cards.sort_by_key(|&card| &card.rack);
         let above_quorum = Rect { height: area.height - u16::from(has_controllers), ..area };
-        let density = SceneDensity::choose(&cards, topic.partitions.len() as u16, above_quorum);
+        let density = SceneDensity::choose(&cards, topic.partitions.len() as u16, above_quorum, text);
 
         // The first partitions, or those that end with the selected one.
         let count = usize::from(density.partitions);
@@ -204,7 +238,7 @@ impl<'a> SceneGeometry<'a> {
         if density.height(cards.len() as u16) > area.height {
             let (partition, _) = &partitions[0];
             cards.retain(|card| partition.replicas.iter().any(|replica| replica.broker == card.id));
-            cards.truncate(usize::from(area.height - 2));
+            cards.truncate(usize::from(area.height - density.height(0)));
         }
 
         let has_layers = !options.layers.is_empty();

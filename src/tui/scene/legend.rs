@@ -1,18 +1,21 @@
 //! The legend below a scene, and the colour of each symbol.
 //!
-//! Invariant: an entry does not come and go with single messages. Where rows are scarce, the last entries are left out.
+//! Invariants: it explains only symbols that the scene has; dots count as long as records flow. No entry moves when a record is committed.
+//! Where rows are scarce, the last entries are left out.
 
 use super::{Scene, SceneInput, SceneShape, SceneSymbol, skip_columns};
 use crate::glyphs;
 use crate::numbers::{format_count, pluralize};
 use crate::pen::{truncate_partition_name, width};
 use crate::theme::ColorRole;
-use kafkarium_view::{ClusterView, LedgerView, RecordTrafficKind, SceneLayer};
+use kafkarium_view::{ClusterView, LedgerView, RecordTrafficKind, SceneLayer, SceneTopicView, ViewTimeMode};
 use ratatui::layout::Rect;
+
+const UNCOMMITTED: &str = "waits for followers";
 
 impl SceneSymbol {
     /// Its colour, unless its broker is dead.
-    pub(super) fn role(self) -> ColorRole {
+    pub(crate) fn role(self) -> ColorRole {
         match self {
             SceneSymbol::Committed | SceneSymbol::Message(RecordTrafficKind::Acknowledgement) => ColorRole::Sync,
             SceneSymbol::Uncommitted => ColorRole::Lag,
@@ -26,58 +29,147 @@ impl SceneSymbol {
     }
 }
 
-/// The entries, the most important first.
-fn entries(scene: &Scene, input: &SceneInput<'_>, records_per_cell: i64) -> Vec<(Option<SceneSymbol>, String)> {
-    use SceneSymbol::{Committed, Cross, Diverged, HighWatermark, Leader, Message, Missing, Uncommitted};
+/// A text of the legend, after its symbol if it has one.
+pub(crate) struct LegendEntry {
+    pub symbol: Option<SceneSymbol>,
+    pub text: String,
+    /// The colour of the text.
+    role: ColorRole,
+}
+
+impl LegendEntry {
+    fn of_symbol(symbol: SceneSymbol, text: &str) -> LegendEntry {
+        LegendEntry { symbol: Some(symbol), ..LegendEntry::of_text(text) }
+    }
+
+    fn of_text(text: &str) -> LegendEntry {
+        LegendEntry { symbol: None, text: text.to_owned(), role: ColorRole::Dim }
+    }
+
+    fn width(&self) -> u16 {
+        2 * u16::from(self.symbol.is_some()) + width(&self.text)
+    }
+}
+
+impl Scene {
+    /// Whether a symbol is in a log, if `is_in_log`, or else elsewhere.
+    fn has_symbol(&self, wanted: SceneSymbol, is_in_log: bool) -> bool {
+        self.shapes.iter().any(|shape| match shape {
+            SceneShape::Symbol { symbol, log, .. } => *symbol == wanted && log.is_some() == is_in_log,
+            _ => false,
+        })
+    }
+
+    fn has_text(&self, part: &str) -> bool {
+        self.shapes.iter().any(|shape| matches!(shape, SceneShape::Text { text, .. } if text.contains(part)))
+    }
+
+    /// `record`, or `up to 10 records`.
+    fn describe_cell(&self) -> String {
+        match self.records_per_cell.unsigned_abs() {
+            1 => "record".to_owned(),
+            most => format!("up to {}", pluralize(most, "record")),
+        }
+    }
+
+    /// The entries for the kinds of cells that the logs have. Uncommitted records come last, because they come and go.
+    pub(crate) fn log_legend(&self) -> Vec<LegendEntry> {
+        let cell = self.describe_cell();
+        let all = [
+            (SceneSymbol::Committed, cell.as_str()),
+            (SceneSymbol::Diverged, "will be deleted"),
+            (SceneSymbol::Cross, "deleted"),
+            (SceneSymbol::Missing, "missing"),
+            (SceneSymbol::Uncommitted, UNCOMMITTED),
+        ];
+        let present = all.into_iter().filter(|(symbol, _)| self.has_symbol(*symbol, true));
+        present.map(|(symbol, text)| LegendEntry::of_symbol(symbol, text)).collect()
+    }
+
+    /// `1 of 6 partitions shown`; `None` if all have a row.
+    pub(crate) fn describe_left_out_partitions(&self, topic: &SceneTopicView) -> Option<String> {
+        let all = pluralize(topic.partition_count as u64, "partition");
+        (self.partitions_shown < topic.partition_count).then(|| format!("{} of {all} shown", self.partitions_shown))
+    }
+}
+
+/// The entries, the most important first. That of uncommitted records is always among them, so that its place stays free.
+fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     let view = input.view;
-    let geometry = &input.geometry;
-    let selected = &input.options.partition;
-    let is_in_log = |wanted: SceneSymbol| {
-        let is_it =
-            |shape: &SceneShape| matches!(shape, SceneShape::Symbol { symbol, log: Some(_), .. } if *symbol == wanted);
-        scene.shapes.iter().any(is_it)
-    };
-    let records =
-        if records_per_cell > 1 { pluralize(records_per_cell.unsigned_abs(), "record") } else { "record".into() };
-    let place = match geometry.partitions {
-        [_] => format!(" in {}", truncate_partition_name(&selected.to_string(), 24)),
-        _ => String::new(),
-    };
+    let mut entries = Vec::new();
+
+    // What the scene leaves out.
+    entries.extend(scene.describe_left_out_partitions(input.topic).map(|text| LegendEntry::of_text(&text)));
+    if let hidden @ 1.. = view.brokers.len() - input.geometry.brokers.len() {
+        entries.push(LegendEntry::of_text(&format!("{} not shown", pluralize(hidden as u64, "broker"))));
+    }
+    entries.extend(describe_ledger(view).map(|(text, role)| LegendEntry { symbol: None, text, role }));
+
+    // The cells of the logs. A single partition has no name in its rows.
+    let (missing, cells): (Vec<_>, Vec<_>) =
+        scene.log_legend().into_iter().partition(|entry| entry.symbol == Some(SceneSymbol::Missing));
+    for mut entry in cells.into_iter().filter(|entry| entry.symbol != Some(SceneSymbol::Uncommitted)) {
+        if entry.symbol == Some(SceneSymbol::Committed) && input.geometry.partitions.len() == 1 {
+            entry.text += &format!(" in {}", truncate_partition_name(&input.options.partition.to_string(), 24));
+        }
+        entries.push(entry);
+    }
+    entries.extend(layer_entries(scene, input));
+    entries.push(LegendEntry::of_symbol(SceneSymbol::Uncommitted, UNCOMMITTED));
+
+    // Roles and links.
+    if scene.has_symbol(SceneSymbol::Leader, true) {
+        entries.push(LegendEntry::of_symbol(SceneSymbol::Leader, "leader: takes writes"));
+    }
+    entries.extend(missing);
+    if scene.has_symbol(SceneSymbol::Cross, false) {
+        entries.push(LegendEntry::of_symbol(SceneSymbol::Cross, "link cut"));
+    }
+    if scene.has_text(glyphs::CONTROLLER) {
+        entries.push(LegendEntry::of_text(&format!("{} controller: picks leaders", glyphs::CONTROLLER)));
+    }
+
+    // A single dot is visible for a moment only, and its entry would flicker.
+    let has_writes = input.partitions().any(|(_, partition)| partition.records_per_s > Some(0));
+    let is_flowing = has_writes && view.wire.is_some() && matches!(view.clock, ViewTimeMode::Live { .. });
+    let has_followers = input.partitions().any(|(_, partition)| partition.isr.len() > 1);
+    for (kind, text, is_expected) in [
+        (RecordTrafficKind::Records, "in transit", is_flowing),
+        (RecordTrafficKind::Acknowledgement, "acknowledged", is_flowing),
+        (RecordTrafficKind::Fetch, "follower fetches", is_flowing && has_followers),
+    ] {
+        if is_expected || scene.has_symbol(SceneSymbol::Message(kind), false) {
+            entries.push(LegendEntry::of_symbol(SceneSymbol::Message(kind), text));
+        }
+    }
+    entries
+}
+
+/// The terms of the layers. While a lesson asks a question they are not explained, which could give the answer away.
+fn layer_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
     let explains = !input.view.awaits_prediction();
-    let has_eligible = input.partitions().any(|(_, partition)| !partition.elr.is_empty());
-    let hidden = view.brokers.len() - geometry.brokers.len();
-    let hidden_text = format!("{} not shown", pluralize(hidden as u64, "broker"));
-    let parts = format!("the topic has {} partitions", input.topic.partition_count);
-    let controller = format!("{} controller: picks leaders", glyphs::CONTROLLER);
-    let has_messages = view.wire.is_some();
-    let all: [(bool, Option<SceneSymbol>, &str); 17] = [
-        (true, Some(Committed), &format!("{records}{place}")),
-        (is_in_log(Diverged), Some(Diverged), "will be deleted"),
-        (is_in_log(Cross), Some(Cross), "deleted"),
-        (input.has_layer(SceneLayer::Offsets), None, "0 1 2 offsets: the numbers of records"),
-        (
-            input.has_layer(SceneLayer::Isr),
-            None,
-            if explains { "ISR: in sync, the leader waits for it" } else { "ISR: in sync" },
-        ),
-        (input.has_layer(SceneLayer::Isr) && has_eligible, None, "ELR: eligible to lead"),
-        (
-            input.has_layer(SceneLayer::HighWatermark),
-            Some(HighWatermark),
-            if explains { "high watermark: consumers read up to it" } else { "high watermark" },
-        ),
-        (input.has_layer(SceneLayer::Epoch), None, "epoch: rises with each new leader"),
-        (true, Some(Uncommitted), "waits for followers"),
-        (true, Some(Leader), "leader: takes writes"),
-        (is_in_log(Missing), Some(Missing), "missing"),
-        (hidden > 0, None, &hidden_text),
-        (true, None, &controller),
-        (has_messages, Some(Message(RecordTrafficKind::Records)), "in transit"),
-        (has_messages, Some(Message(RecordTrafficKind::Fetch)), "follower fetches"),
-        (has_messages, Some(Message(RecordTrafficKind::Acknowledgement)), "acknowledged"),
-        (input.topic.partition_count > 1, None, &parts),
-    ];
-    all.into_iter().filter(|(is_shown, ..)| *is_shown).map(|(_, symbol, text)| (symbol, text.to_owned())).collect()
+    let mut entries = Vec::new();
+    if input.has_layer(SceneLayer::Offsets) {
+        entries.push(LegendEntry::of_text("0 1 2 offsets: the numbers of records"));
+    }
+    if input.has_layer(SceneLayer::Isr) {
+        entries.push(LegendEntry::of_text(if explains {
+            "ISR: in sync, the leader waits for it"
+        } else {
+            "ISR: in sync"
+        }));
+        if input.partitions().any(|(_, partition)| !partition.elr.is_empty()) {
+            entries.push(LegendEntry::of_text("ELR: eligible to lead"));
+        }
+    }
+    if scene.has_symbol(SceneSymbol::HighWatermark, false) {
+        let text = if explains { "high watermark: consumers read up to it" } else { "high watermark" };
+        entries.push(LegendEntry::of_symbol(SceneSymbol::HighWatermark, text));
+    }
+    if input.has_layer(SceneLayer::Epoch) {
+        entries.push(LegendEntry::of_text("epoch: rises with each new leader"));
+    }
+    entries
 }
 
 /// How many records were acknowledged, and what has become of them; `None` before the first.
@@ -98,17 +190,27 @@ fn describe_ledger(view: &ClusterView) -> Option<(String, ColorRole)> {
 }
 
 /// Puts each entry into the first row that has room for it.
-pub(super) fn add_legend(scene: &mut Scene, input: &SceneInput<'_>, records_per_cell: i64) {
-    let mut rows: Vec<Rect> = input.geometry.legend.rows().collect();
-    if let Some(((text, role), row)) = describe_ledger(input.view).zip(rows.first_mut()) {
-        *row = skip_columns(scene.add_text(*row, &text, role, true), 2);
-    }
-    for (symbol, text) in entries(scene, input, records_per_cell) {
-        let indent = 2 * u16::from(symbol.is_some());
-        let Some(row) = rows.iter_mut().find(|row| row.width >= indent + width(&text)) else { continue };
-        if let Some(symbol) = symbol {
-            scene.add_symbol(row.as_position(), symbol, symbol.role());
+pub(super) fn add_legend(scene: &mut Scene, input: &SceneInput<'_>) {
+    const GAP: u16 = 2;
+    let mut rows: Vec<(Rect, Vec<LegendEntry>)> = input.geometry.legend.rows().map(|row| (row, Vec::new())).collect();
+    for entry in entries(scene, input) {
+        let used = |placed: &[LegendEntry]| placed.iter().map(|entry| entry.width() + GAP).sum::<u16>();
+        if let Some((_, placed)) = rows.iter_mut().find(|(row, placed)| used(placed) + entry.width() <= row.width) {
+            placed.push(entry);
         }
-        *row = skip_columns(scene.add_text(skip_columns(*row, indent), &text, ColorRole::Dim, false), 2);
+    }
+
+    let has_uncommitted = scene.has_symbol(SceneSymbol::Uncommitted, true);
+    let is_uncommitted = |entry: &LegendEntry| entry.symbol == Some(SceneSymbol::Uncommitted);
+    for (mut row, mut placed) in rows {
+        // At the end of its row it moves no other entry when it comes and goes.
+        placed.sort_by_key(is_uncommitted);
+        for entry in placed.iter().filter(|entry| has_uncommitted || !is_uncommitted(entry)) {
+            if let Some(symbol) = entry.symbol {
+                scene.add_symbol(row.as_position(), symbol, symbol.role());
+                row = skip_columns(row, 2);
+            }
+            row = skip_columns(scene.add_text(row, &entry.text, entry.role, entry.role != ColorRole::Dim), GAP);
+        }
     }
 }

@@ -25,9 +25,9 @@ mod links;
 mod sentence;
 mod svg;
 
-use crate::pen::{truncate_middle, width};
+use crate::pen::{truncate_end, truncate_middle, width};
 use crate::theme::ColorRole;
-use geometry::SceneGeometry;
+use geometry::{SceneGeometry, SceneText};
 use kafkarium_view::assessment::{Finding, assess};
 use kafkarium_view::{
     BrokerCard, BrokerId, ClusterView, NetworkMessagesRequest, PartitionDetailRequest, PartitionDetailView,
@@ -57,11 +57,16 @@ pub struct SceneOptions {
 impl SceneOptions {
     /// Adds the data of the scene to a request.
     pub fn add_to_request(&self, request: &mut ViewRequest) {
-        request.scene = Some(self.partition.clone());
+        self.add_logs_to_request(request);
         // No batches, but the leader epochs: they show where logs diverge.
         request.partition_detail = Some(PartitionDetailRequest { partition: self.partition.clone(), from: 0, to: 0 });
-        request.pipelines = Some(RATE_SAMPLES);
         request.wire = Some(NetworkMessagesRequest { routine: true, ..NetworkMessagesRequest::default() });
+    }
+
+    /// Adds only the logs and the clients, for [`Scene::without_text`]. Capturing messages would cost the brokers time.
+    pub(crate) fn add_logs_to_request(&self, request: &mut ViewRequest) {
+        request.scene = Some(self.partition.clone());
+        request.pipelines = Some(RATE_SAMPLES);
     }
 }
 
@@ -139,6 +144,10 @@ pub struct Scene {
     /// What happens now. The shapes have it only if all of it fits.
     pub sentence: String,
     pub shapes: Vec<SceneShape>,
+    /// The most records that a cell of a log stands for.
+    records_per_cell: i64,
+    /// How many partitions have rows.
+    partitions_shown: usize,
 }
 
 impl Scene {
@@ -147,21 +156,42 @@ impl Scene {
         let Some(topic) = view.scene.as_ref().filter(|_| area.height >= HEIGHT_MIN && area.width >= WIDTH_MIN) else {
             let text = if view.scene.is_some() { "The scene needs more space." } else { "There is no topic to show." };
             let area = Rect { height: area.height.min(1), ..area };
-            let mut scene = Scene { area, sentence: text.to_owned(), shapes: Vec::new() };
+            let mut scene = Scene { sentence: text.to_owned(), ..Scene::empty(area) };
             scene.add_text(scene.area, text, ColorRole::Dim, false);
             return scene;
         };
 
-        let geometry = SceneGeometry::new(view, topic, options, area);
-        let mut scene = Scene { area: geometry.area, sentence: String::new(), shapes: Vec::new() };
+        let geometry = SceneGeometry::new(view, topic, options, area, SceneText::Included);
         let input = SceneInput { view, findings: assess(view), topic, options, geometry };
-
-        let records_per_cell = brokers::add_brokers(&mut scene, &input);
-        links::add_clients_and_links(&mut scene, &input);
+        let mut scene = Scene::picture(&input);
         sentence::add_sentence(&mut scene, &input);
         // The legend comes last, because it explains the symbols that the other parts have added.
-        legend::add_legend(&mut scene, &input, records_per_cell);
+        legend::add_legend(&mut scene, &input);
         scene
+    }
+
+    /// Only the clients and the brokers, for a screen that has its own headline and legend. `None` without a topic or without room.
+    pub(crate) fn without_text(view: &ClusterView, options: &SceneOptions, area: Rect) -> Option<Scene> {
+        let topic = view.scene.as_ref().filter(|_| !area.is_empty() && area.width >= WIDTH_MIN)?;
+        let geometry = SceneGeometry::new(view, topic, options, area, SceneText::LeftOut);
+        Some(Scene::picture(&SceneInput { view, findings: Vec::new(), topic, options, geometry }))
+    }
+
+    fn empty(area: Rect) -> Scene {
+        Scene { area, sentence: String::new(), shapes: Vec::new(), records_per_cell: 1, partitions_shown: 0 }
+    }
+
+    /// The brokers, the clients and the links between them.
+    fn picture(input: &SceneInput<'_>) -> Scene {
+        let mut scene =
+            Scene { partitions_shown: input.geometry.partitions.len(), ..Scene::empty(input.geometry.area) };
+        scene.records_per_cell = brokers::add_brokers(&mut scene, input);
+        links::add_clients_and_links(&mut scene, input);
+        scene
+    }
+
+    pub(crate) fn partitions_shown(&self) -> usize {
+        self.partitions_shown
     }
 
     /// The broker whose box has a cell.
@@ -177,7 +207,9 @@ impl Scene {
         if row.is_empty() || text.is_empty() {
             return row;
         }
-        let text = truncate_middle(text, row.width).into_owned();
+        // The end of a name tells it from similar ones.
+        let is_name = role == ColorRole::Client;
+        let text = if is_name { truncate_middle(text, row.width) } else { truncate_end(text, row.width) }.into_owned();
         let rest = skip_columns(row, width(&text));
         self.shapes.push(SceneShape::Text { at: row.as_position(), text, role, is_bold });
         rest

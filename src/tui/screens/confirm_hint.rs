@@ -35,13 +35,7 @@ pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, 
     let available = until.saturating_sub(at);
     at = pen.draw_text(at, y, available, &truncate_at_word_boundary(&warning, available), theme.fg(role));
     if pending.branches && severity != CommandEffectSeverity::Refused {
-        at = pen.draw_text(
-            at,
-            y,
-            until.saturating_sub(at),
-            "  begins another line of history",
-            theme.fg(ColorRole::Lead),
-        );
+        at = pen.draw_text(at, y, until.saturating_sub(at), "  starts a new history", theme.fg(ColorRole::Lead));
     }
     if at + width(&undo) <= until {
         pen.draw_text(at, y, until - at, &undo, theme.fg(ColorRole::Dim));

@@ -15,7 +15,7 @@ use kafkarium_view::ExplanationSubject;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Adds a message; at most four are kept.
+/// Shows a message.
 pub(crate) fn show_toast(model: &mut Model, level: HeadlineSeverity, title: String, body: String) {
     let toast = Toast { level, title, body, partition: None, broker: None, event: None, shown_at_ms: model.now_ms };
     push_toast(model, toast);
@@ -27,8 +27,9 @@ pub(crate) fn show_refusal(model: &mut Model, reason: &str) -> Vec<Cmd> {
     Vec::new()
 }
 
+/// Replaces the earlier messages, which may no longer be true. Up to three unread errors wait behind the new one.
 pub(super) fn push_toast(model: &mut Model, toast: Toast) {
-    model.toasts.retain(|old| old.title != toast.title);
+    model.toasts.retain(|old| old.title != toast.title && old.is_unread_error(toast.shown_at_ms));
     model.toasts.push(toast);
     if model.toasts.len() > 4 {
         model.toasts.remove(0);
@@ -71,7 +72,7 @@ pub(crate) fn toggle_presenter(model: &mut Model) -> Vec<Cmd> {
     }
     let (title, body) = match model.is_presenting {
         true => ("Presenting: the last row shows each key.", "P ends it."),
-        false => ("Presented.", ""),
+        false => ("Presenter mode has ended.", ""),
     };
     show_toast(model, HeadlineSeverity::Good, title.into(), body.into());
     Vec::new()
@@ -177,8 +178,8 @@ pub(crate) fn take_screenshot(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn change_theme(model: &mut Model, theme: crate::theme::Theme) {
     if theme == model.theme {
         let colours =
-            if theme.depth == crate::theme::ColorDepth::Ansi16 { ", in the 16 colours there are" } else { "" };
-        let text = format!("The theme is {} already{colours}.", theme.name.name());
+            if theme.depth == crate::theme::ColorDepth::Ansi16 { ", with the terminal's 16 colours" } else { "" };
+        let text = format!("The theme is already {}{colours}.", theme.name.name());
         show_toast(model, HeadlineSeverity::Notice, text, String::new());
     }
     model.theme = theme;

@@ -231,7 +231,7 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
     };
     model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
         title: format!("{line}?"),
-        text: "The headline shows how far it is, and `reassign cancel` cancels it.".into(),
+        text: "The headline shows its progress, and `reassign cancel` cancels it.".into(),
         kafka_command,
         key: 'M',
         verb: "move them",
@@ -262,7 +262,7 @@ fn irreversible_warning(command: &Command) -> &'static str {
     match command {
         Command::Branch => "It cannot be undone. What was done after this moment is forgotten.",
         Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }) => {
-            "It cannot be undone: partitions can't be taken away."
+            "It cannot be undone: partitions cannot be removed."
         }
         _ => "It cannot be undone.",
     }
@@ -388,7 +388,7 @@ pub(crate) fn broker_menu_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
 fn reassignment_menu_items(model: &Model, card: Option<&BrokerCard>) -> Vec<menu::MenuItem> {
     let mut items = Vec::new();
     if model.view.totals.moving > 0 {
-        items.push(new_menu_item('m', "reassignments", "how far, and how long they take", "reassign list".into()));
+        items.push(new_menu_item('m', "reassignments", "their progress and remaining time", "reassign list".into()));
         items.push(new_menu_item('C', "cancel reassignments", "back to the old replicas", "reassign cancel".into()));
     }
     if model.view.brokers.len() < 2 || model.view.totals.partitions == 0 {

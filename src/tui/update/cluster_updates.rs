@@ -58,7 +58,7 @@ fn select_new_topic(model: &mut Model, topic: Arc<str>, until_ms: u64) {
     model.topics.created = Some((topic, until_ms));
 }
 
-/// Turns new serious events into messages, with one for many of a kind.
+/// Announces the new events that do not heal by themselves: a loss, a broken rule and a crash. The headline and the timeline have the others.
 fn toast_new_events(model: &mut Model, view: &ClusterView) {
     if model.past.is_some() {
         // These events are announced when the user returns to the present.
@@ -76,54 +76,40 @@ fn toast_new_events(model: &mut Model, view: &ClusterView) {
     };
     let is_over = |id| view.timeline.events.iter().any(|event| event.id == id && event.until_ms.is_some());
     model.toasts.retain(|toast| !toast.event.is_some_and(is_over));
-    let new: Vec<&TimelineEvent> = view.timeline.events.iter().filter(|event| event.id > last_id).collect();
-    // The headline shows a stalled high watermark: most continue before a user could read a message.
-    for kind in [
-        TimelineEventKind::LeaderLost,
-        TimelineEventKind::ControllerLost,
-        TimelineEventKind::RecordsLost,
-        TimelineEventKind::RuleBroken,
-    ] {
-        let of_kind: Vec<&&TimelineEvent> =
-            new.iter().filter(|event| event.kind == kind && event.until_ms.is_none()).collect();
-        let Some(first) = of_kind.first() else { continue };
-        let level = if matches!(kind, TimelineEventKind::RecordsLost | TimelineEventKind::RuleBroken) {
-            HeadlineSeverity::Bad
-        } else {
-            HeadlineSeverity::Notice
-        };
-        let body = if of_kind.len() > 1 { format!("and {} more", of_kind.len() - 1) } else { String::new() };
-        push_toast(
-            model,
-            Toast {
-                level,
-                title: first.text.clone(),
-                body,
-                partition: first.partition.clone(),
-                broker: first.broker,
-                event: Some(first.id),
-                shown_at_ms: model.now_ms,
-            },
-        );
-    }
-    for event in new.iter().filter(|event| event.kind == TimelineEventKind::BrokerDied) {
-        let card = view.nodes().find(|card| Some(card.id) == event.broker);
-        if let Some(BrokerState::Crashed { message }) = card.map(|card| &card.state) {
-            push_toast(
-                model,
-                Toast {
-                    level: HeadlineSeverity::Bad,
-                    title: event.text.clone(),
-                    body: message.clone(),
-                    partition: None,
-                    broker: event.broker,
-                    event: None,
-                    shown_at_ms: model.now_ms,
-                },
-            );
+
+    for event in view.timeline.events.iter().filter(|event| event.id > last_id) {
+        if let Some(toast) = event_toast(view, event, model.now_ms) {
+            push_toast(model, toast);
         }
     }
     model.last_event = Some(newest.unwrap_or(0).max(last_id));
+}
+
+/// The message that announces an event; `None` if it needs none.
+fn event_toast(view: &ClusterView, event: &TimelineEvent, now_ms: u64) -> Option<Toast> {
+    let toast = Toast {
+        level: HeadlineSeverity::Bad,
+        title: event.text.clone(),
+        body: String::new(),
+        partition: event.partition.clone(),
+        broker: event.broker,
+        event: Some(event.id),
+        shown_at_ms: now_ms,
+    };
+    match event.kind {
+        // The number may still grow, so only the ledger's row has it. That row stays, and the message can go.
+        TimelineEventKind::RecordsLost if view.health.lost.is_some() => Some(Toast {
+            level: HeadlineSeverity::Notice,
+            title: "Acknowledged records were lost.".to_owned(),
+            ..toast
+        }),
+        TimelineEventKind::RecordsLost | TimelineEventKind::RuleBroken if event.until_ms.is_none() => Some(toast),
+        TimelineEventKind::BrokerDied => {
+            let card = view.nodes().find(|card| Some(card.id) == event.broker)?;
+            matches!(card.state, BrokerState::Crashed { .. }).then_some(Toast { event: None, ..toast })
+        }
+        _ => None,
+    }
 }
 
 /// Whether the clock in the header shows the effect of a command, so that a message would only be in the way.

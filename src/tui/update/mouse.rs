@@ -10,7 +10,8 @@ use crate::model::{ClusterPane, Model};
 use crate::msg::Cmd;
 use crate::overlays::DialogContext;
 use crate::screens::{MouseClick, MouseWheel};
-use crate::widgets::timeline::TimeAxis;
+use crate::widgets::event_list;
+use crate::widgets::timeline::{self, TimeAxis};
 use ratatui::layout::Position;
 use std::sync::Arc;
 
@@ -76,6 +77,13 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     }
     if frame.timeline.contains(Position { x, y }) {
         model.cluster.pane = ClusterPane::Timeline;
+        let events = timeline::event_area(frame.timeline);
+        if y < events.bottom() {
+            let lines = event_list::lines(&view, events, model.cluster.event);
+            let clicked = lines.iter().find(|(row, _)| *row == y && !is_double);
+            return clicked.map_or_else(Vec::new, |(_, line)| super::time::show_event(model, line.newest()));
+        }
+
         let axis = TimeAxis::new(frame.timeline, &model.view);
         model.drag_axis = Some(axis);
         // The view has moved since the first click of a double click.

@@ -16,6 +16,7 @@ use crate::screen::Screen;
 use crate::screens::cluster;
 use crate::widgets::timeline::TimeAxis;
 use kafkarium_command::values::SpeedFactor;
+use kafkarium_view::TimelineEvent;
 use kafkarium_view::ViewTimeMode;
 
 /// The step of `[` and `]`.
@@ -169,8 +170,8 @@ fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     // Just after the event: events have whole milliseconds.
     let before = model.view.timeline.events.iter().rev().find(|event| event.at_ms + 1 < now_ms);
     let Some((event, at_ms)) = before.map(|event| (event.id, event.at_ms + 1)) else {
-        let how = "Z shows more of the past, [ goes a second back.".to_owned();
-        show_toast(model, HeadlineSeverity::Notice, "No event before this on the timeline.".into(), how);
+        let how = "Z shows more of the past, and [ goes a second back.".to_owned();
+        show_toast(model, HeadlineSeverity::Notice, "The timeline has no earlier event.".into(), how);
         return Vec::new();
     };
     model.rewound_from.push(now_ms);
@@ -206,7 +207,12 @@ pub(super) fn reject_change_in_past(model: &mut Model) {
 pub(crate) fn reject_read_in_past(model: &mut Model) -> bool {
     let is_past = model.past.is_some();
     if is_past {
-        show_toast(model, HeadlineSeverity::Notice, "Records are read in the present only.".into(), RETURN_HINT.into());
+        show_toast(
+            model,
+            HeadlineSeverity::Notice,
+            "Records can only be read in the present.".into(),
+            RETURN_HINT.into(),
+        );
     }
     is_past
 }
@@ -270,6 +276,17 @@ pub(super) fn on_tick(model: &mut Model) {
     if let Some(past) = &mut model.past {
         past.played_at_ms = Some(since_ms + passed_ms);
     }
+}
+
+/// Selects an event, and shows its time if the cluster is recorded or can be rewound.
+pub(super) fn show_event(model: &mut Model, event: &TimelineEvent) -> Vec<Cmd> {
+    let can = model.view.host.can;
+    if can.recall {
+        seek_to(model, event.at_ms + SETTLE_MS);
+    }
+    model.cluster.event = Some(event.id);
+    // Just after the event: events have whole milliseconds.
+    if can.rewind && !can.recall { rewind(event.at_ms + 1) } else { Vec::new() }
 }
 
 /// A click on the timeline shows that time, or the present at its right end.

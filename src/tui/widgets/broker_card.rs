@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! ╭ ● broker 1 ★ ─ 9092 ╮      ╭ ✕ broker 2 ☆ ╌ 9093 ╮      ● broker 1  controller
-//! │ ◆ 8 leads  ● 9      │      ╎  DEAD  2.4 s        ╎      leads 8 ▃▅▂▆▄ 0.9 MB/s
+//! │ leads 8, follows 9  │      ╎  DEAD  2.4 s        ╎      leads 8 ▃▅▂▆▄ 0.9 MB/s
 //! │ in  ▆▂▂▆▄▆     0.9M │      ╎ kill −9    12:04:29 ╎
 //! │ out ▃▄▂▅▂▄     1.9M │      ╎ fenced at +2.0 s    ╎
 //! │ disk ▆▆▁▁▁▁    41 % │      ╎ R starts it         ╎
@@ -10,12 +10,12 @@
 //! ```
 //! Invariant: a broker that does not respond has a dashed border, and a text with its state.
 
-use super::{mark, sparkline};
+use super::{fault_summary, mark, sparkline};
 use crate::glyphs;
 use crate::numbers::{
     UNKNOWN, format_bytes, format_bytes_narrow, format_cluster_time, format_count, format_duration, format_lag,
 };
-use crate::pen::{Pen, StyledText, longest_fitting, styled, truncate_middle, width};
+use crate::pen::{Pen, StyledText, longest_fitting, styled, styled_width, truncate_middle, width};
 use crate::theme::{ColorRole, Theme};
 use kafkarium_view::{BrokerCard, BrokerState, ClusterView, QuorumRoleView, ViewTimeMode};
 use ratatui::layout::Rect;
@@ -23,6 +23,8 @@ use ratatui::style::Modifier;
 
 /// A rack's name has at least this many letters, or none.
 const RACK_CELLS_MIN: u16 = 3;
+/// From this width on, the rate in a status has a blank before its unit.
+const WIDE_STATUS_CELLS: u16 = 19;
 
 /// Draws a card. `selected`: keys act on this broker.
 pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard, selected: bool) {
@@ -76,16 +78,13 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
     let x = inside.x;
     let end = inside.right();
     let mut y = inside.y;
-    let long = inside.width >= 17;
-    let suffix = if long { " leads" } else { "" };
-    let leads = [
-        styled(glyphs::LEADER, theme.fg(ColorRole::Lead)),
-        styled(format!(" {leaders}"), theme.bold(ColorRole::Text)),
-        styled(suffix, theme.fg(ColorRole::Dim)),
-        styled(format!("  {} ", glyphs::ALIVE), theme.fg(ColorRole::Sync)),
-        styled(replicas.saturating_sub(leaders).to_string(), theme.bold(ColorRole::Text)),
-    ];
-    let after = pen.draw_styled(x, y, inside.width, &leads);
+    let dim = theme.fg(ColorRole::Dim);
+    let number = |count: u32| styled(format_count(count.into()), theme.bold(ColorRole::Text));
+    let roles =
+        [styled("leads ", dim), number(leaders), styled(", follows ", dim), number(replicas.saturating_sub(leaders))];
+    let rack_cells = card.rack.as_ref().map_or(0, |_| RACK_CELLS_MIN + 2);
+    let has_room = styled_width(&roles) + rack_cells <= inside.width;
+    let after = pen.draw_styled(x, y, inside.width, if has_room { &roles } else { &roles[..2] });
     y += 1;
     let wide = inside.width >= 26;
     let in_bytes = |rate: u64| if wide { format!("{}/s", format_bytes(rate)) } else { format_bytes_narrow(rate) };
@@ -109,25 +108,21 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
         pen.draw_text_right(from, end, y, &unit, theme.fg(ColorRole::Text));
         y += 1;
     }
-    draw_disk_or_fault(pen, Rect { y, height: 1, ..inside }, card);
+    draw_disk_or_fault(pen, Rect { y, height: 1, ..inside }, view, card);
     after
 }
 
-/// The last row: the disk usage, or the first fault.
-fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard) {
+/// The last row: the faults, or else the disk usage.
+fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
     let theme = pen.theme;
     let end = row.right();
     let y = row.y;
-    let x = pen.draw_text(row.x, y, 5, "disk ", theme.fg(ColorRole::Dim));
-    let chips: Vec<String> =
-        card.faults.iter().map(|chip| format!("{} {}", mark::fault_indicator(chip.kind).glyph, chip.text)).collect();
-    if let Some(first) = chips.first() {
-        let more = if chips.len() > 1 { format!(" +{}", chips.len() - 1) } else { String::new() };
-        let text = format!("{first}{more}");
-        let style = theme.bold(mark::fault_indicator(card.faults[0].kind).role);
-        pen.draw_text_right(x, end, y, &text, style);
+    if let Some((text, role)) = fault_summary::in_one_line(view, card, row.width) {
+        pen.draw_text(row.x, y, row.width, &text, theme.bold(role));
         return;
     }
+
+    let x = pen.draw_text(row.x, y, 5, "disk ", theme.fg(ColorRole::Dim));
     match card.disk_used_permille {
         Some(used) => {
             let share = format!("{} %", used / 10);
@@ -248,7 +243,7 @@ pub(crate) fn draw_title(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card:
     }
 }
 
-/// The second of two rows: the key that brings a broker back, its first fault, or its load.
+/// The second of two rows: the key that brings a broker back, its faults, or its load.
 pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
     let theme = pen.theme;
     let dim = pen.theme.fg(ColorRole::Dim);
@@ -258,16 +253,18 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
         }
         return draw_recovery_key(pen, row, view, card);
     }
-    if let Some(badge) = card.faults.first() {
-        let fault = mark::fault_indicator(badge.kind);
-        pen.draw_text(row.x, row.y, row.width, &format!("{} {}", fault.glyph, badge.text), theme.fg(fault.role));
+    if let Some((text, role)) = fault_summary::in_one_line(view, card, row.width) {
+        pen.draw_text(row.x, row.y, row.width, &text, theme.fg(role));
         return;
     }
     let count = format_count(user_partition_counts(view, card).0.into());
-    let long = format!("leads {count}");
-    let short = format!("{} {count}", glyphs::LEADER);
-    let x = pen.draw_text(row.x, row.y, row.width, longest_fitting(&[&long, &short], row.width), dim) + 1;
-    let rate = card.bytes_in_per_s.map_or_else(|| format!("{} rec", format_lag(card.records_in_per_s)), format_bytes);
+    let x = pen.draw_text(row.x, row.y, row.width, &format!("leads {count}"), dim) + 1;
+    let rate = match card.bytes_in_per_s {
+        Some(bytes) if row.width < WIDE_STATUS_CELLS => format!("{}B", format_bytes_narrow(bytes)),
+        Some(bytes) => format_bytes(bytes),
+        None => format!("{} rec", format_lag(card.records_in_per_s)),
+    };
     sparkline::draw(pen, x, row.y, row.right().saturating_sub(x + 11), &card.in_history, theme.fg(ColorRole::SyncLow));
-    pen.draw_styled_right(x, row.right(), row.y, &[styled(format!("{rate}/s"), dim)]);
+    // Two numbers need more than one blank between them.
+    pen.draw_styled_right(x + 1, row.right(), row.y, &[styled(format!("{rate}/s"), dim)]);
 }

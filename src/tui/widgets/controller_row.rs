@@ -1,6 +1,6 @@
 //! The dedicated controllers in one row: `controllers  ★ 101 active  ● 102 standby  ✕ 103 dead`.
 
-use super::mark;
+use super::{fault_summary, mark};
 use crate::glyphs;
 use crate::pen::{Pen, width};
 use crate::theme::ColorRole;
@@ -18,19 +18,18 @@ pub(crate) struct ControllerCell {
     pub role: ColorRole,
 }
 
-/// The glyph, the word and the colour of a controller's state.
-fn describe(card: &BrokerCard) -> (&'static str, &str, ColorRole) {
+/// The glyph, the words and the colour of a controller's state. Faults get a text of at most `cells` cells.
+fn describe(view: &ClusterView, card: &BrokerCard, cells: u16) -> (&'static str, String, ColorRole) {
     let state = mark::broker_indicator(card);
     let (glyph, word, role) = match card.quorum {
-        _ if card.state != BrokerState::Running => return (state.glyph, state.label, state.role),
+        _ if card.state != BrokerState::Running => return (state.glyph, state.label.to_owned(), state.role),
         QuorumRoleView::Controller => (glyphs::CONTROLLER, "active", ColorRole::Lead),
         QuorumRoleView::Candidate => (glyphs::STARTING, "candidate", ColorRole::Lag),
         QuorumRoleView::Voter => (glyphs::ALIVE, "standby", ColorRole::Dim),
         QuorumRoleView::Observer => (glyphs::ALIVE, "observer", ColorRole::Lag),
     };
-    card.faults
-        .first()
-        .map_or((glyph, word, role), |fault| (glyph, &fault.text, mark::fault_indicator(fault.kind).role))
+    let (words, role) = fault_summary::in_one_line(view, card, cells).unwrap_or_else(|| (word.to_owned(), role));
+    (glyph, words, role)
 }
 
 /// Cells of equal width, so that a change of state moves nothing. A narrow cell has no word.
@@ -38,9 +37,9 @@ pub(crate) fn cells(row: Rect, view: &ClusterView, selected: Option<BrokerId>) -
     let cell_width = (row.width / (view.controllers.len() as u16).max(1)).min(CELL_WIDTH_MAX);
     (0..).zip(&view.controllers).map(move |(index, card)| {
         let id = card.id;
-        let (glyph, word, role) = describe(card);
+        let (glyph, word, role) = describe(view, card, cell_width.saturating_sub(width(&id.to_string()) + 4));
         let name = if selected == Some(id) { format!("{glyph}[{id}]") } else { format!("{glyph} {id} ") };
-        let text = if width(&name) + width(word) < cell_width { name + word } else { name.trim_end().to_owned() };
+        let text = if width(&name) + width(&word) < cell_width { name + &word } else { name.trim_end().to_owned() };
         ControllerCell { id, area: Rect { x: row.x + index * cell_width, width: cell_width, ..row }, text, role }
     })
 }

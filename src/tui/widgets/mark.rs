@@ -57,7 +57,7 @@ pub(crate) fn fault_indicator(kind: FaultGlyphKind) -> StatusIndicator {
         FaultGlyphKind::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
         FaultGlyphKind::Cut => new_indicator(ColorRole::Dead, glyphs::DEAD, "cut"),
         FaultGlyphKind::Slow => new_indicator(ColorRole::Lag, glyphs::SLOW, "slow"),
-        FaultGlyphKind::Loss => new_indicator(ColorRole::Lag, glyphs::LOSSY, "loses"),
+        FaultGlyphKind::Loss => new_indicator(ColorRole::Lag, glyphs::LOSSY, "lossy"),
         FaultGlyphKind::Disk => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "disk"),
         FaultGlyphKind::Clock => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "clock"),
         FaultGlyphKind::Access => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
@@ -98,35 +98,6 @@ pub(crate) fn replica_indicator(role: ReplicaSyncStatus) -> StatusIndicator {
         ReplicaSyncStatus::Dead => new_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
         ReplicaSyncStatus::LastComplete => new_indicator(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
         ReplicaSyncStatus::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
-    }
-}
-
-/// The lane in the timeline.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TimelineLane {
-    /// What was done to the cluster.
-    Faults,
-    /// What the cluster did.
-    Control,
-}
-
-/// The lane of an event.
-pub(crate) fn timeline_lane(kind: TimelineEventKind) -> TimelineLane {
-    if kind.is_intervention() { TimelineLane::Faults } else { TimelineLane::Control }
-}
-
-/// The importance of an event among others of the same time.
-pub(crate) fn event_priority(kind: TimelineEventKind) -> u8 {
-    use TimelineEventKind as K;
-    match kind {
-        K::RecordsLost | K::BrokerDied => 9,
-        K::LeaderLost | K::ControllerLost => 8,
-        K::LeaderElected | K::ControllerElected => 7,
-        K::Fenced | K::Truncated => 6,
-        K::BrokerUp | K::GroupRebalances => 5,
-        K::IsrShrunk | K::IsrExpanded => 4,
-        K::HighWatermarkStalled | K::BrokerStarting => 1,
-        _ => 3,
     }
 }
 

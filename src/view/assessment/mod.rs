@@ -153,7 +153,7 @@ fn no_coordinator(view: &ClusterView) -> Option<Finding> {
 
 /// The slowest application of the pipelines, if the view has them.
 fn bottleneck(view: &ClusterView) -> Option<Finding> {
-    let pipelines = view.pipelines.as_deref()?;
+    let pipelines = view.pipelines_for_findings()?;
     let bottleneck = pipelines.bottleneck.clone()?;
     let groups = pipelines.application(&bottleneck.application)?.groups.clone();
 

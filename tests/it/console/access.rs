@@ -37,7 +37,7 @@ fn access_console(columns: u16, rows: u16) -> FakeConsole {
     let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
     console.keys("0");
     console.send(Msg::Tick(100));
-    assert!(console.text().contains("The cluster is being asked."), "{}", console.text());
+    assert!(console.text().contains("Waiting for the cluster."), "{}", console.text());
     let users = json!([{ "user": "app", "mechanism": "SCRAM-SHA-512", "iterations": 8192 }]);
     let quotas = json!([
         { "user": "app", "client_id": null, "ip": null, "key": "producer_byte_rate", "value": 1_000_000.0 },

@@ -80,7 +80,7 @@ fn words_that_people_type_lead_to_what_they_mean() {
 fn an_irreversible_command_needs_confirmation_and_shows_its_effect() {
     for (line, takes) in [
         ("topic delete orders", "610 MB of records"),
-        ("topic alter orders --partitions 12", "partitions can't be taken away"),
+        ("topic alter orders --partitions 12", "partitions cannot be removed"),
         ("config alter topic orders --set retention.ms=1000", "It cannot be undone"),
         ("branch", "forgotten"),
     ] {

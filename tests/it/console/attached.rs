@@ -114,7 +114,7 @@ fn a_read_only_cluster_refuses_with_what_would_allow_it() {
 fn screens_without_remote_data_show_the_reason() {
     let mut console = attached_console(Scenario::Healthy, false, 120, 36);
     console.keys("3");
-    assert!(console.text().contains("Requests and responses are shown only of a cluster that kafkarium hosts."));
+    assert!(console.text().contains("Requests and responses are shown only for a cluster that kafkarium hosts."));
     console.keys("7");
     assert!(console.text().contains("No faults here"));
 }

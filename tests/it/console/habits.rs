@@ -60,23 +60,26 @@ fn a_preview_of_one_screen_does_not_hide_the_keys_of_another() {
 }
 
 #[test]
-fn a_message_covers_neither_the_newest_part_of_the_timeline_nor_any_keys() {
+fn a_message_has_rows_of_its_own_and_replaces_the_one_before() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
         let mut console = FakeConsole::dark(Scenario::Failover, columns, rows);
-        let frame = console.model.layout().expect("large enough");
+        let body_end = usize::from(console.model.layout().expect("large enough").body.bottom());
         let before = console.text();
+        console.send(Msg::Notice { is_ok: false, text: "17 were refused".into() });
+        console.send(Msg::Tick(2_000));
         console.send(Msg::Notice { is_ok: false, text: "Something did not work out".into() });
+
+        // Only the oldest event has made room.
         let after = console.text();
-        let below = usize::from(frame.timeline.y);
-        assert!(after.contains("did not work out"), "{after}");
-        assert!(before.lines().skip(below).eq(after.lines().skip(below)), "{after}");
+        assert!(after.contains("did not work out") && !after.contains("17 were"), "{after}");
+        assert!(before.lines().take(body_end).eq(after.lines().take(body_end)), "{after}");
+        assert!(after.contains("orders-0 led by 3") && after.contains("┃ now"), "{after}");
+        assert_eq!(before.lines().last(), after.lines().last());
+
         // A form's keys are in its last row.
         console.keys("p");
-        assert!(
-            console.text().contains("did not work out") && console.text().contains("Esc close"),
-            "{}",
-            console.text()
-        );
+        let with_form = console.text();
+        assert!(with_form.contains("did not work out") && with_form.contains("Esc close"), "{with_form}");
     }
 }
 
@@ -104,7 +107,7 @@ fn a_theme_applies_in_sixteen_colours_and_reports_if_it_is_active_already() {
     super::run_in_palette(&mut console, "theme light");
     assert_ne!(before.content[0].bg, console.buffer().content[0].bg);
     super::run_in_palette(&mut console, "theme light");
-    assert!(console.text().contains("light already"), "{}", console.text());
+    assert!(console.text().contains("already light"), "{}", console.text());
 }
 
 #[test]

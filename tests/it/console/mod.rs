@@ -496,7 +496,7 @@ fn the_mouse_selects_opens_and_scrolls() {
 fn the_events_of_the_timeline_can_be_walked() {
     let mut console = FakeConsole::dark(Scenario::Failover, 160, 45);
     console.keys("{{");
-    assert!(console.text().contains("fenced 2, 3 leaders  1.2 s ago"), "{}", console.text());
+    assert!(console.text().contains("the controller fenced broker 2  1.2 s ago"), "{}", console.text());
     console.press(KeyCode::End);
     assert!(!console.text().contains("1.2 s ago"));
 }

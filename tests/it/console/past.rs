@@ -84,7 +84,7 @@ fn every_screen_shows_the_same_moment_and_the_end_of_the_axis_stays() {
     for screen in ['1', '2', '3', '4', '5', '6', '7'] {
         console.keys(&screen.to_string());
         let text = console.text();
-        assert!(text.contains("◂ REWOUND T−3.0 s") && text.contains("the past: changes are off"), "{text}");
+        assert!(text.contains("◂ REWOUND T−3.0 s") && text.contains("the past is read-only"), "{text}");
     }
     assert_eq!(console.model.view.timeline.end_ms, NOW_MS);
     console.model.cluster.window_ms = 5_000;
@@ -237,7 +237,7 @@ fn no_records_are_requested_in_the_past() {
         console.keys(&format!("[{key}"));
         let messages = console.model.records.as_ref().expect("it is open");
         assert!(messages.prompt.is_none() && console.terminal_cmds.is_empty(), "{key}");
-        assert!(console.text().contains("Records are read in the present only."), "{key}: {}", console.text());
+        assert!(console.text().contains("Records can only be read in the present."), "{key}: {}", console.text());
     }
     let mut console = open();
     console.keys("/apple");
@@ -265,7 +265,7 @@ fn presenter_mode_shows_each_key_for_three_seconds() {
     let last_row = |console: &FakeConsole| console.text().lines().last().unwrap_or_default().to_owned();
     assert!(last_row(&console).contains("   [     a second back"), "{}", last_row(&console));
     console.send(Msg::Tick(4_000));
-    assert!(last_row(&console).contains("the past: changes are off"), "{}", last_row(&console));
+    assert!(last_row(&console).contains("the past is read-only"), "{}", last_row(&console));
     console.keys("P");
     console.press(KeyCode::End);
     assert!(last_row(&console).contains("K kill") && console.model.pressed_key.is_none(), "{}", last_row(&console));

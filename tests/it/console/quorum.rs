@@ -307,7 +307,7 @@ fn a_click_chooses_the_voter_whose_card_it_hits_and_nothing_of_other_screens() {
     for (columns, rows) in [(80, 24), (160, 45)] {
         let mut model = fixture.model(dark(), columns, rows, "");
         let selected = model.cluster.list.selected.clone();
-        let row = if rows == 24 { 3 } else { 6 };
+        let row = if rows == 24 { 4 } else { 6 };
         click(&mut model, columns - 5, row);
         assert_eq!(model.cluster.broker, Some(BrokerId(3)));
         click(&mut model, 3, row);

@@ -32,7 +32,7 @@ fn a_world_is_rewound_to_an_event_and_a_command_there_begins_another_history() {
     assert_eq!(press(&mut sim.consoles[1], '}'), Some(format!("rewind --to {now_ms}ms")));
     let forecast = CommandEffectPreview { line: "kill 1".into(), effect: None, undo: None, preview: None };
     update(&mut sim.consoles[1], Msg::Forecast(forecast));
-    assert!(sim.screens().contains("begins another line of history"), "{}", sim.screens());
+    assert!(sim.screens().contains("starts a new history"), "{}", sim.screens());
 }
 
 /// A recording plays what a console showed, with a marker at each command.

@@ -15,7 +15,7 @@ fn a_topic_is_altered_by_the_form_and_the_screen_shows_it() {
     world.press(KeyCode::Backspace);
     world.keys("5");
     world.press(KeyCode::Enter);
-    assert!(world.text().contains("partitions can't be taken away"), "{}", world.text());
+    assert!(world.text().contains("partitions cannot be removed"), "{}", world.text());
     world.keys("D");
     world.advance(1_000);
     let detail = world.model.view.topics.as_ref().and_then(|topics| topics.detail.as_ref()).expect("a topic");

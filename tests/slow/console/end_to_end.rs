@@ -120,11 +120,11 @@ fn quitting_needs_confirmation_while_another_program_is_connected() {
 
 /// Moves to another moment of the past.
 fn step_in_past(terminal: &mut PtyTerminal, key: &str) {
-    // The moment in the header, and the fact in the timeline's title; there is none before there are topics.
+    // The moment in the header, and the selected line of the timeline, which starts with a time.
     let position = |terminal: &PtyTerminal| {
         let clock =
             terminal.row_with("◂ REWOUND").and_then(|(_, row)| row.split_whitespace().last().map(str::to_owned));
-        (clock, terminal.row_with("Timeline").map(|(_, row)| row))
+        (clock, terminal.text().lines().rev().take(7).find(|row| row.starts_with('▍')).map(str::to_owned))
     };
     let before = position(terminal);
     terminal.keys(key);
@@ -163,7 +163,7 @@ fn the_past_of_a_live_cluster_is_viewed_and_left() {
     // By facts: back to before the kill, and forward to it.
     terminal.keys("{");
     terminal.wait_for_text("◂ REWOUND T−");
-    terminal.wait_for_text("the past: changes are off");
+    terminal.wait_for_text("the past is read-only");
     let walk = |terminal: &mut PtyTerminal, key: &str, is_there: &dyn Fn(&PtyTerminal) -> bool| {
         while !is_there(terminal) {
             step_in_past(terminal, key);

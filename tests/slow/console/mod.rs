@@ -1,6 +1,7 @@
 //! The console at odd sizes and with random keys. Most of the modules run it on a simulated cluster.
 
 mod accidents;
+mod calm;
 mod controllers;
 mod dashboard;
 mod end_to_end;

@@ -152,8 +152,10 @@ fn a_dot_is_a_message_of_the_topic_and_follows_the_clock() {
     let dots = |sim: &mut InteractiveSim, reduced_motion| {
         let scene = scene_of(sim, &SceneOptions { reduced_motion, ..options(0) }, LARGE);
         let dots = symbols(&scene).filter(|(_, symbol, _)| *symbol == SceneSymbol::Message(RecordTrafficKind::Records));
-        // The last one is in the legend.
-        Vec::from_iter(dots.map(|(at, ..)| at)).split_last().expect("the legend").1.to_vec()
+        // The last one is in the legend, unless there are none.
+        let mut places = Vec::from_iter(dots.map(|(at, ..)| at));
+        places.pop();
+        places
     };
     advance(&mut sim, 500);
     assert_eq!(dots(&mut sim, false), [], "the records of another topic use the same links");

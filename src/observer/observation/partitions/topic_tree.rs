@@ -156,10 +156,19 @@ impl TopicTree {
     /// The rows of a request. `selected_rank` is the rank of the selected partition, if it is listed. In a collapsed topic its index is
     /// that of the topic's row.
     pub(super) fn window(&self, request: &ViewRequest, selected_rank: Option<usize>) -> TreeWindow<'_> {
-        // Users' topics expand by themselves as far as the table has space.
-        let spare_rows = request.table_rows.saturating_sub(self.topics.len());
+        let is_opened = |key: &TopicKey| {
+            request.opened.as_ref().is_none_or(|opened| match key {
+                TopicKey::User(topic) => opened.contains(topic),
+                TopicKey::Internal => opened.iter().any(|topic| is_internal(topic)),
+            })
+        };
+
+        // The opened topics get their rows first. Other topics of users expand by themselves as far as the table has space.
+        let opened_rows: usize = self.topics.iter().filter(|(key, _)| is_opened(key)).map(|(_, sums)| sums.len()).sum();
+        let spare_rows = request.table_rows.saturating_sub(self.topics.len() + opened_rows);
         let candidates = self.topics.iter().take_while(|(key, _)| spare_rows > 0 && **key != TopicKey::Internal);
-        let candidates: Vec<_> = candidates.map(|(_, sums)| (sums.severity(), sums.len())).collect();
+        let candidates: Vec<_> =
+            candidates.map(|(key, sums)| (sums.severity(), if is_opened(key) { 0 } else { sums.len() })).collect();
         let fitting = topics_to_expand(&candidates, spare_rows);
 
         let is_search = !request.filter.is_empty() && !request.filter.starts_with('!');
@@ -169,11 +178,7 @@ impl TopicTree {
         let mut window = TreeWindow::default();
         let mut rank = 0;
         for (position, (key, sums)) in self.topics.iter().enumerate() {
-            let is_opened = request.opened.as_ref().is_none_or(|opened| match key {
-                TopicKey::User(topic) => opened.contains(topic),
-                TopicKey::Internal => opened.iter().any(|topic| is_internal(topic)),
-            });
-            let is_expanded = is_search || is_opened || fitting.contains(&position);
+            let is_expanded = is_search || is_opened(key) || fitting.contains(&position);
 
             let start = window.total;
             window.total += 1 + if is_expanded { sums.len() } else { 0 };

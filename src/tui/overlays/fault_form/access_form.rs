@@ -18,7 +18,7 @@ use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{AclCommand, Command, QuotaCommand};
 
 const KINDS: &[&str] = &["topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
-const PATTERNS: &[&str] = &["exactly this name", "every name that begins so"];
+const PATTERNS: &[&str] = &["exactly this name", "every name with this prefix"];
 const PERMISSIONS: &[&str] = &["allow", "deny"];
 const QUOTAS: &[&str] = &[
     "producer_byte_rate",
@@ -31,7 +31,7 @@ const MECHANISMS: &[&str] = &["SCRAM-SHA-512", "SCRAM-SHA-256"];
 
 const USER_HELP: &str = "The user: app, or User:app. User:* is everyone.";
 const OPERATION_HELP: &str = "Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs, All …";
-const NAME_HELP: &str = "The resource's name; * is every one. The cluster has none.";
+const NAME_HELP: &str = "The resource's name, or * for all. The cluster has no name.";
 
 /// The fields of a form, filled with the values of an ACL.
 pub(super) fn build_fields(subject: CommandFormKind, acl: Option<&Acl>) -> Vec<FormField> {
@@ -39,7 +39,7 @@ pub(super) fn build_fields(subject: CommandFormKind, acl: Option<&Acl>) -> Vec<F
     let user = FormField::new_text("user", of_acl(|acl| acl.principal.clone()), USER_HELP);
     let operation = FormField::new_text("operation", of_acl(|acl| acl.operation.to_string()), OPERATION_HELP);
     let kind = acl.and_then(|acl| KINDS.iter().position(|kind| *kind == resource_type_name(acl.resource))).unwrap_or(0);
-    let resource = FormField::new_choice("resource", KINDS, kind, "What it is about. ← → change a choice.");
+    let resource = FormField::new_choice("resource", KINDS, kind, "The type of the resource. ← → change a choice.");
     let name = FormField::new_text("name", of_acl(|acl| acl.name.clone()), NAME_HELP);
     match subject {
         CommandFormKind::Explain => {
@@ -78,8 +78,8 @@ pub(super) fn build_fields(subject: CommandFormKind, acl: Option<&Acl>) -> Vec<F
                     pattern,
                     "Only this resource, or every one whose name starts with this text.",
                 ),
-                FormField::new_text("from host", host, "The address that clients come from; * is any."),
-                FormField::new_choice("permission", PERMISSIONS, permission, "deny counts more than every allow."),
+                FormField::new_text("from host", host, "The address of the clients, or * for any."),
+                FormField::new_choice("permission", PERMISSIONS, permission, "Deny overrides every Allow."),
             ]
         }
     }
@@ -107,7 +107,7 @@ pub(super) fn validate_field(form: &CommandForm, subject: CommandFormKind, label
             to_validation(value.parse::<AclOperations>().map(|_| String::new()).map_err(invalid_operation_message))
         }
         (_, "name") if form.trimmed_value("resource") == "cluster" => FormFieldValidation::Valid,
-        (_, "name") if value.is_empty() => FormFieldValidation::Invalid("which one? * is every one".to_owned()),
+        (_, "name") if value.is_empty() => FormFieldValidation::Invalid("a name, or * for all".to_owned()),
         _ => FormFieldValidation::Valid,
     }
 }
@@ -122,7 +122,7 @@ fn validate_quota(form: &CommandForm, label: &str) -> FormFieldValidation {
     let has = |label: &str| !form.trimmed_value(label).is_empty();
     match label {
         "address" if is_of_address && !has("address") => {
-            FormFieldValidation::Invalid("which? * is every other one".to_owned())
+            FormFieldValidation::Invalid("a name, or * for all others".to_owned())
         }
         "address" if !is_of_address && has("address") => FormFieldValidation::Invalid("not with this quota".to_owned()),
         "user" | "client" if is_of_address && has(label) => {

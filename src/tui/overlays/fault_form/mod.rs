@@ -143,7 +143,7 @@ fn build_fields(subject: CommandFormKind, faults: LinkFaults) -> Vec<FormField> 
                 "faults".to_owned(),
                 "Writes NAME.md in this folder; kafkarium play NAME.md --check checks it.",
             ),
-            FormField::new_choice("file", FILE, 0, "Whether a file that exists is kept or written over."),
+            FormField::new_choice("file", FILE, 0, "Whether a file that exists is kept or overwritten."),
         ],
         CommandFormKind::Skew(_) => {
             vec![FormField::new_text(
@@ -237,7 +237,7 @@ impl CommandForm {
                 Ok(_) => FormFieldValidation::Info("ahead".to_owned()),
             },
             "name" if !is_valid_lesson_name(value) => {
-                FormFieldValidation::Invalid("letters, digits, dot, dash and underscore".to_owned())
+                FormFieldValidation::Invalid("letters, digits, . _ - only".to_owned())
             }
             "name" => FormFieldValidation::Info(format!("{value}.md")),
             "offset" if !value.is_empty() && self.trimmed_value("partition").is_empty() => {

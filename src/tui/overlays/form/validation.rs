@@ -81,7 +81,7 @@ impl TopicActionForm {
                 match self.binary_key_or_value(label) {
                     Some(field) if field.is_unchanged(value) => FormFieldValidation::Info("the same bytes".into()),
                     _ if value.is_empty() => FormFieldValidation::Warning("null".into()),
-                    _ => FormFieldValidation::Warning("was no text: now sent as text".into()),
+                    _ => FormFieldValidation::Warning("was binary, and is now sent as text".into()),
                 }
             }
             (_, "key") => self.validate_key(value),
@@ -180,7 +180,7 @@ impl TopicActionForm {
         let before = self.current.as_ref().map_or(1, |subject| subject.partitions);
         match (validate_number(value, 1, u64::from(PARTITIONS_MAX)), value.parse::<u32>()) {
             (FormFieldValidation::Valid, Ok(count)) if self.current.is_some() && count < before => {
-                FormFieldValidation::Invalid(format!("it has {before}: partitions are never taken away"))
+                FormFieldValidation::Invalid(format!("it has {before}: partitions cannot be removed"))
             }
             (FormFieldValidation::Valid, Ok(count)) if self.current.is_some() && count > before => {
                 FormFieldValidation::Warning("keys go to other partitions from then on".into())
@@ -192,7 +192,7 @@ impl TopicActionForm {
     fn validate_replicas(&self, value: &str) -> FormFieldValidation {
         match (validate_number(value, 1, self.brokers.max(1) as u64), value.parse::<usize>()) {
             (FormFieldValidation::Invalid(_), _) => {
-                FormFieldValidation::Invalid(format!("1 to {}: one replica a broker", self.brokers))
+                FormFieldValidation::Invalid(format!("1 to {}: at most one on each broker", self.brokers))
             }
             (_, Ok(1)) if self.brokers > 1 => {
                 FormFieldValidation::Warning("no other replica: a dead broker stops it".into())

@@ -46,7 +46,7 @@ const GLYPH_LEGEND: &[(&str, ColorRole, &str)] = &[
     (glyphs::OUT_OF_SYNC, ColorRole::Lag, "out of sync"),
     (glyphs::DEAD, ColorRole::Dead, "dead, cut or refused"),
     (glyphs::HALTED, ColorRole::Lag, "suspended, stalled"),
-    (glyphs::ATTENTION, ColorRole::Lag, "needs a look"),
+    (glyphs::ATTENTION, ColorRole::Lag, "needs attention"),
     (glyphs::FENCED, ColorRole::Dead, "fenced by the controller"),
     (glyphs::STARTING, ColorRole::Lag, "starting, catching up"),
     (glyphs::LAST_COPY, ColorRole::Dead, "eligible leader (ELR)"),

@@ -105,8 +105,10 @@ fn empty_list_text(
     pane: AccessPane,
 ) -> Option<(String, ColorRole)> {
     let all = match &table.response {
-        _ if view.host.is_replay() => return Some(("A recording does not have it.".to_owned(), ColorRole::Dim)),
-        None => return Some(("The cluster is being asked.".to_owned(), ColorRole::Dim)),
+        _ if view.host.is_replay() => {
+            return Some(("A recording does not include this list.".to_owned(), ColorRole::Dim));
+        }
+        None => return Some(("Waiting for the cluster.".to_owned(), ColorRole::Dim)),
         Some(Err(reason)) => return Some((reason.clone(), ColorRole::Lag)),
         Some(Ok(all)) => all,
     };
@@ -115,7 +117,7 @@ fn empty_list_text(
         (false, true) => "Nothing matches: Esc shows all.",
         (true, _) => match pane {
             AccessPane::Acls => {
-                "No ACL: only super users may do anything, unless the brokers allow everyone what no ACL is about."
+                "There are no ACLs. Only super users have access, unless allow.everyone.if.no.acl.found is true."
             }
             AccessPane::Users => "No user has a password here.",
             AccessPane::Quotas => "No quota.",

@@ -12,7 +12,7 @@ use super::layout::ClusterLayout;
 use super::state::ClientRow;
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_record_age, pluralize};
-use crate::pen::{Pen, longest_fitting, truncate_middle, width};
+use crate::pen::{Pen, longest_fitting, truncate_end, truncate_middle, width};
 use crate::screens::groups::state_glyph;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::sparkline;
@@ -77,8 +77,15 @@ impl<'p, 'b> RowWriter<'p, 'b> {
         }
     }
 
+    /// A number is never shortened in its middle.
     fn right(&mut self, cells: u16, text: &str, style: Style) {
-        self.left(cells, &format!("{text:>0$}", usize::from(cells)), style);
+        let cells = cells.min(self.remaining());
+        self.left(cells, &format!("{:>1$}", truncate_end(text, cells), usize::from(cells)), style);
+    }
+
+    /// Words that take the rest of the row.
+    fn rest(&mut self, text: &str, style: Style) {
+        self.pen.draw_text(self.x, self.y, self.remaining(), text, style);
     }
 }
 
@@ -119,11 +126,8 @@ fn draw_groups(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
     if total == 0 {
         let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
         let is_denied = missing.any(|missing| missing.kind == AttachedClusterDataKind::Groups);
-        return row.left(
-            u16::MAX,
-            if is_denied { "The consumer groups are not visible." } else { "No consumer group yet." },
-            faint,
-        );
+        return row
+            .rest(if is_denied { "The consumer groups are not visible." } else { "No consumer group yet." }, faint);
     }
 
     row.left(columns.name, "GROUP", faint);
@@ -173,7 +177,7 @@ fn draw_group(mut row: RowWriter<'_, '_>, columns: &GroupColumns, group: &GroupS
     row.right(GroupColumns::LAG, &lag.map_or_else(|| unknown.to_owned(), format_count), strong);
     row.right(columns.age, &group.age.map(format_record_age).unwrap_or_default(), dim);
     let with_cause = group.cause.map_or_else(|| trend.to_owned(), |cause| format!("{trend}: {}", cause.label()));
-    row.left(u16::MAX, longest_fitting(&[&with_cause, trend], row.remaining()), theme.fg(role));
+    row.rest(longest_fitting(&[&with_cause, trend], row.remaining()), theme.fg(role));
 }
 
 fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
@@ -230,6 +234,6 @@ fn draw_errors(pen: &mut Pen<'_>, view: &ClusterView, layout: &ClusterLayout) {
         let age = format!("{} s ago", view.at_ms.saturating_sub(error.last_ms) / 1_000);
         let counted = format!("{age}, {}", pluralize(error.count, "time"));
         let long = format!("{counted}{}", if error.has_recovered { "; it has recovered" } else { "" });
-        row.left(u16::MAX, longest_fitting(&[&long, &counted, &age, ""], row.remaining()), theme.fg(ColorRole::Dim));
+        row.rest(longest_fitting(&[&long, &counted, &age, ""], row.remaining()), theme.fg(ColorRole::Dim));
     }
 }

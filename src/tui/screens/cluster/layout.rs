@@ -1,7 +1,7 @@
 //! The positions of the parts of the Cluster screen, which drawing and the mouse share.
 //!
 //! ```text
-//! (controllers) │ brokers │ (headings) │ topics and partitions │ groups │ (errors) │ (legend)
+//! (controllers) │ brokers │ (headings) │ topics and partitions │ groups │ (errors) │ (scene) │ (legend)
 //! ```
 //! Invariants: a wider terminal never shows less. Errors take no row from partitions or groups, so no row moves when they appear.
 
@@ -24,6 +24,7 @@ const SPACIOUS_FROM_ROWS: u16 = 24;
 
 /// Further groups leave this many of the free rows to errors and the legend.
 const ERROR_ROWS: u16 = 4;
+const LEGEND_ROWS_MAX: u16 = 2;
 
 /// A column of the table that can grow.
 #[derive(Debug, Clone, Copy)]
@@ -123,7 +124,10 @@ pub(super) struct ClusterLayout {
     pub groups: Rect,
     /// The errors of clients, with a heading if there is more than one row.
     pub errors: Rect,
-    pub legend: Option<u16>,
+    /// The rows that no other part needs, if they are enough for the scene of the selected topic and its title.
+    pub scene: Rect,
+    /// The last rows, if they are free. The legend uses as many of them as it needs.
+    pub legend: Rect,
     pub widths: ColumnWidths,
     pub columns: Vec<BrokerColumn>,
 }
@@ -168,6 +172,17 @@ impl ClusterLayout {
         let errors = part(groups.bottom() + if is_separated { gap } else { 0 }, error_rows);
         let used_until = if errors.is_empty() { groups.bottom() } else { errors.bottom() };
 
+        // The free rows go to the first row of the legend, the scene, the rest of the legend, and a blank row above the scene, in this order.
+        let free_rows = body.bottom().saturating_sub(used_until);
+        let legend_rows_max = if model.legend && !is_dense { LEGEND_ROWS_MAX } else { 0 };
+        let title_and_brokers = 1 + to_rows(view.brokers.len());
+        let has_scene = has_cards && !frame.is_lesson_view && free_rows >= title_and_brokers + legend_rows_max.min(1);
+        let spare_rows = if has_scene { free_rows - title_and_brokers } else { free_rows };
+        let legend_rows = legend_rows_max.min(spare_rows);
+        let legend = part(body.bottom() - legend_rows, legend_rows);
+        let scene_y = used_until + u16::from(spare_rows > legend_rows);
+        let scene = part(scene_y, if has_scene { legend.y - scene_y } else { 0 });
+
         let widths = ColumnWidths::new(body.width, view.brokers.len());
         let shown = visible_brokers(model, view, widths.broker_count.into());
         let positions = (body.x + widths.before_brokers()..).step_by(widths.broker.into());
@@ -185,7 +200,8 @@ impl ClusterLayout {
             table_capacity,
             groups,
             errors,
-            legend: (model.legend && !is_dense && used_until < body.bottom()).then(|| body.bottom() - 1),
+            scene,
+            legend,
             widths,
             columns: columns.collect(),
         }

@@ -5,6 +5,7 @@ pub(crate) mod headline;
 mod help;
 mod keys;
 mod layout;
+mod legend;
 mod partitions;
 mod scene;
 mod state;
@@ -19,6 +20,7 @@ pub(crate) use update::{select_adjacent_event, select_partition, sort_by, table_
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
+use crate::layout::TimelineHeight;
 
 /// The name, keys and handlers of the Cluster screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
@@ -26,11 +28,9 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     tab: key_binding("1", "the cluster", update::open_or_go_back),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
+    timeline_height: TimelineHeight::More,
     // Every screen requests its partitions, because all act on the selected one.
-    request: |model, request| match model.scene_options() {
-        Some(scene) => scene.add_to_request(request),
-        None => request.group_summaries = model.displayed_layout().map(|frame| frame.body.height.into()),
-    },
+    request: scene::add_to_request,
     on_view: update::on_new_view,
     on_cluster_change: |model| model.cluster = ClusterScreen::default(),
     on_key: |model, key| model.cluster.list.on_filter_key(key).then(Vec::new),

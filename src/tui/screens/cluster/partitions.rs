@@ -64,6 +64,10 @@ impl<'a> PartitionTable<'a> {
         table
     }
 
+    pub(super) fn rows(&self) -> impl Iterator<Item = &'a PartitionRow> {
+        self.rows.iter().map(|(_, row)| *row)
+    }
+
     /// The largest lag in a broker's column.
     pub(super) fn largest_lag(&self, column: &BrokerColumn) -> u64 {
         self.rows.iter().filter_map(|(_, row)| self.lag_on_broker(row, column.broker)).max().unwrap_or(0)
@@ -87,7 +91,7 @@ impl<'a> PartitionTable<'a> {
         if self.view.rows.total == 0 {
             let text = match (list.active_filter(), self.view.brokers.iter().any(|card| card.state.is_responsive())) {
                 ("", true) => "No partitions.".into(),
-                ("", false) => "No broker answers. Partitions appear when one is up.".into(),
+                ("", false) => "No broker answers. The partitions appear as soon as one does.".into(),
                 (filter, _) => format!("No partition matches {filter}.  Esc clears the filter"),
             };
             pen.draw_text(area.x + 3, area.y, area.width.saturating_sub(3), &text, theme.fg(ColorRole::Text));

@@ -1,16 +1,19 @@
-//! The scene as a view of the Cluster screen, and as the picture of a lesson: what it shows, and its keys.
+//! The scene as a view of the Cluster screen, in its free rows, and as the picture of a lesson: what it shows, and its keys.
 //!
 //! Not here: its layout and painters (`scene`).
 
+use super::layout::ClusterLayout;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::msg::Cmd;
+use crate::pen::{Pen, styled};
 use crate::scene::{Scene, SceneOptions};
 use crate::screen::Screen;
+use crate::theme::ColorRole;
 use kafkarium_view::is_internal;
 use kafkarium_view::lesson_model::LessonFocus;
-use kafkarium_view::{ClusterView, PartitionName, SceneLayer};
-use ratatui::layout::Margin;
+use kafkarium_view::{ClusterView, PartitionName, SceneLayer, ViewRequest};
+use ratatui::layout::{Margin, Rect};
 
 impl Model {
     /// What the scene shows; `None` while the console shows something else.
@@ -23,10 +26,11 @@ impl Model {
             let partition = PartitionName::new(topic, 0);
             return Some(SceneOptions { partition, layers: layers.clone(), selected_broker: None, reduced_motion });
         }
-        if self.screen != Screen::Cluster || !self.cluster.shows_scene {
-            return None;
-        }
+        if self.screen == Screen::Cluster && self.cluster.shows_scene { self.scene_of_selection() } else { None }
+    }
 
+    /// The scene of the selected partition.
+    fn scene_of_selection(&self) -> Option<SceneOptions> {
         // An internal topic has no scene, so the first other topic takes its place.
         let selected = self.cluster.list.selected.as_ref()?;
         let mut candidates = [selected].into_iter().chain(self.view.rows.rows.iter().map(|row| &row.name));
@@ -37,13 +41,53 @@ impl Model {
             None => PartitionName::new("", 0),
         };
         let layers = SceneLayer::ALL[..self.cluster.scene_layers].to_vec();
-        Some(SceneOptions { partition, layers, selected_broker: self.cluster.broker, reduced_motion })
+        Some(SceneOptions {
+            partition,
+            layers,
+            selected_broker: self.cluster.broker,
+            reduced_motion: self.theme.reduced_motion,
+        })
     }
 
     /// The scene in the body of a frame, if it is shown.
     pub(crate) fn scene(&self, view: &ClusterView, frame: ScreenLayout) -> Option<Scene> {
         Some(Scene::new(view, &self.scene_options()?, frame.body.inner(Margin::new(1, 0))))
     }
+}
+
+/// Requests the data of the scene, or the groups and the data of the scene below them.
+pub(super) fn add_to_request(model: &Model, request: &mut ViewRequest) {
+    if let Some(options) = model.scene_options() {
+        return options.add_to_request(request);
+    }
+    let Some(frame) = model.displayed_layout() else { return };
+    request.group_summaries = Some(frame.body.height.into());
+    let has_room = !ClusterLayout::new(model, &model.view, frame).scene.is_empty();
+    if let Some(options) = model.scene_of_selection().filter(|_| has_room) {
+        options.add_logs_to_request(request);
+    }
+}
+
+/// The scene in the free rows below the table, without the row of its title.
+pub(super) fn below_table(model: &Model, view: &ClusterView, area: Rect) -> Option<Scene> {
+    let picture = Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area };
+    Scene::without_text(view, &model.scene_of_selection()?, picture.inner(Margin::new(1, 0)))
+}
+
+/// Draws the scene into the free rows below the table, with a title that names what it shows. Returns it for the legend.
+pub(super) fn draw_below_table(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) -> Option<Scene> {
+    let theme = pen.theme;
+    let scene = below_table(model, view, area)?;
+    let partition = model.scene_of_selection()?.partition;
+    let left_out = scene.describe_left_out_partitions(view.scene.as_ref()?);
+
+    // The rows of a single partition do not have its name.
+    let name = if scene.partitions_shown() == 1 { partition.to_string() } else { partition.topic.to_string() };
+    let mut title = vec![styled(format!(" Scene of {name}"), theme.bold(ColorRole::Text))];
+    title.extend(left_out.map(|text| styled(format!("  {text}"), theme.fg(ColorRole::Dim))));
+    pen.draw_titled_rule(area.x, area.right() - 1, area.y, &title, &theme.styled_key_hint("v", " enlarge"));
+    scene.draw(pen);
+    Some(scene)
 }
 
 /// Shows the scene in place of the table, or the table again.

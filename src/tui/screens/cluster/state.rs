@@ -42,8 +42,12 @@ pub struct ClusterScreen {
     pub list: ListState<PartitionName>,
     /// The user has selected the partition.
     pub is_chosen: bool,
+    /// What the screen has selected by itself at the start, while it may still find a better choice.
+    pub first_selection: Option<PartitionName>,
     /// The topics that the user has expanded.
     pub expanded_topics: BTreeSet<Arc<str>>,
+    /// The visible topics in which a partition is or was selected. They are expanded too.
+    pub visited_topics: BTreeSet<Arc<str>>,
     /// The broker of the selected column.
     pub broker: Option<BrokerId>,
     pub sort: PartitionRowOrder,
@@ -68,7 +72,9 @@ impl Default for ClusterScreen {
         ClusterScreen {
             list: ListState::default(),
             is_chosen: false,
+            first_selection: None,
             expanded_topics: BTreeSet::new(),
+            visited_topics: BTreeSet::new(),
             broker: None,
             sort: PartitionRowOrder::Topic,
             dense: false,

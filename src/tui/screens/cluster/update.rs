@@ -5,6 +5,7 @@
 use super::ClusterPane;
 use super::clients::selectable_rows;
 use super::layout::ClusterLayout;
+use super::scene;
 use super::state::ClientRow;
 use crate::layout::ScreenLayout;
 use crate::list::{SelectionMove, visible_range};
@@ -15,8 +16,12 @@ use crate::screens::{MouseClick, groups, partition};
 use crate::update::actions::dismiss_notices;
 use crate::update::{changes, press_key};
 use crate::widgets::controller_row;
+use kafkarium_command::DEMO_TOPICS;
 use kafkarium_view::{ClusterView, PartitionName, PartitionRow, PartitionRowOrder};
 use std::sync::Arc;
+
+/// The topic of the demo workload that the manual uses.
+const DEMO_MAIN_TOPIC: &str = "orders";
 
 /// Opens the screen as it was; if it is open already, goes one step back.
 pub(super) fn open_or_go_back(model: &mut Model) -> Vec<Cmd> {
@@ -45,8 +50,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
         model.cluster.dense = false;
         model.keep_selection_in_view();
     } else {
-        model.cluster.expanded_topics.clear();
-        model.cluster.list.is_index_pending = true;
+        collapse_topics(model);
     }
     Vec::new()
 }
@@ -250,7 +254,9 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
     let view = Arc::clone(&model.view);
     let (x, y) = click.at;
     let layout = ClusterLayout::new(model, &view, frame);
-    let scene = model.scene(&view, frame);
+    let is_below_table = layout.scene.contains(click.at.into());
+    let scene =
+        model.scene(&view, frame).or_else(|| scene::below_table(model, &view, layout.scene).filter(|_| is_below_table));
 
     if scene.is_some() || layout.brokers.union(layout.controllers).contains(click.at.into()) {
         let broker = match scene {
@@ -294,13 +300,14 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
         model.cluster.broker = view.brokers.first().map(|card| card.id);
     }
 
-    let list = &mut model.cluster.list;
-    if list.selected.is_none() && list.index == 0 {
+    let is_first_selection = model.cluster.list.selected.is_none() && model.cluster.list.index == 0;
+    if is_first_selection {
         // Other screens need a partition.
         let partitions = (rows.first..).zip(&rows.rows).filter(|(_, row)| !row.name.is_all_of_topic());
-        list.index = partitions.min_by_key(|(_, row)| row.severity).map_or(0, |(index, _)| index);
+        model.cluster.list.index = partitions.min_by_key(|(_, row)| row.severity).map_or(0, |(index, _)| index);
     }
 
+    let list = &model.cluster.list;
     let is_gone = !list.is_item_pending && list.selected.is_some() && rows.selected_index.is_none();
     if is_gone && model.screen == Screen::Partition {
         // The Partition screen reports itself that the partition does not exist, and must not show another one.
@@ -315,6 +322,12 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
         model.keep_selection_in_view();
     }
 
+    if is_first_selection {
+        model.cluster.first_selection = model.cluster.list.selected.clone();
+    }
+    prefer_main_demo_topic(model);
+    keep_selected_topic_open(model);
+
     if let Some(layout) = current_layout(model).filter(|_| view.group_summaries.is_some()) {
         // Topics were collapsed or deleted.
         model.cluster.list.first = model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));
@@ -323,6 +336,52 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
         }
     }
     Vec::new()
+}
+
+/// Moves the first selection from another topic of the demo to its main one, unless that is in a better state. The topics appear and get
+/// their leaders one by one, so it waits until the user selects something.
+fn prefer_main_demo_topic(model: &mut Model) {
+    let Some(first) = model.cluster.first_selection.take() else { return };
+    let is_other_demo_topic = DEMO_TOPICS.iter().any(|(topic, _)| *topic == &*first.topic && *topic != DEMO_MAIN_TOPIC);
+    let is_untouched = model.cluster.list.selected.as_ref() == Some(&first) && !model.cluster.is_chosen;
+    if !is_other_demo_topic || !is_untouched || model.screen != Screen::Cluster || !model.overlays.is_empty() {
+        return;
+    }
+
+    let row_of = |topic: &str| model.view.rows.rows.iter().find(|row| &*row.name.topic == topic);
+    // It must not push the other topics off the screen.
+    let main = row_of(DEMO_MAIN_TOPIC).filter(|row| (row.folded.partitions as usize) < table_capacity(model));
+    if main.zip(row_of(&first.topic)).is_some_and(|(main, other)| main.severity <= other.severity) {
+        model.cluster.list.select_item(PartitionName::new(DEMO_MAIN_TOPIC, 0));
+        model.cluster.visited_topics.clear();
+    } else {
+        model.cluster.first_selection = Some(first);
+    }
+}
+
+/// Keeps the topic of the selected partition expanded. It stays so while it is visible, so that no row moves when the selection leaves it.
+fn keep_selected_topic_open(model: &mut Model) {
+    let cluster = &mut model.cluster;
+    // A search expands every topic that it finds.
+    if model.screen != Screen::Cluster || !cluster.list.active_filter().is_empty() {
+        return;
+    }
+    cluster.visited_topics.retain(|topic| model.view.rows.rows.iter().any(|row| row.name.topic == *topic));
+    if let Some(name) = cluster.list.selected.as_ref().filter(|name| !name.is_all_of_topic() && !name.is_internal()) {
+        cluster.visited_topics.insert(Arc::clone(&name.topic));
+    }
+}
+
+/// Collapses the topics that the user has expanded. A selection within one of them moves to its row.
+fn collapse_topics(model: &mut Model) {
+    let cluster = &mut model.cluster;
+    let selected_topic = cluster.list.selected.as_ref().map(|name| Arc::clone(&name.topic));
+    if let Some(topic) = selected_topic.as_ref().filter(|topic| cluster.expanded_topics.contains(*topic)) {
+        cluster.list.select_item(PartitionName::all_of_topic(topic));
+    }
+    let expanded = std::mem::take(&mut cluster.expanded_topics);
+    cluster.visited_topics.retain(|topic| Some(topic) == selected_topic.as_ref() && !expanded.contains(topic));
+    cluster.list.is_index_pending = true;
 }
 
 /// The row of the topic, if the selected partition has no row of its own.

@@ -1,14 +1,13 @@
-//! Draws the Cluster screen: brokers, partitions, groups, errors, the legend and the hints.
+//! Draws the Cluster screen: brokers, partitions, groups, errors, the scene, the legend and the hints.
 
 use super::layout::ClusterLayout;
 use super::partitions::PartitionTable;
-use super::{clients, keys, welcome};
-use crate::glyphs;
+use super::{clients, keys, legend, scene, welcome};
 use crate::key_binding::ScreenKeymap;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::{format_bytes, format_count, pluralize};
-use crate::pen::{Pen, longest_fitting, styled, width};
+use crate::pen::{Pen, longest_fitting, styled};
 use crate::screens::FilterPrompt;
 use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::ColorRole;
@@ -39,9 +38,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     draw_brokers(pen, &layout, &table, model, view);
     table.draw(pen);
     clients::draw(pen, model, view, &layout);
-    if let Some(y) = layout.legend {
-        draw_legend(pen, Rect { y, height: 1, ..frame.body }, table.scale);
-    }
+    let scene = scene::draw_below_table(pen, model, view, layout.scene);
+    legend::draw(pen, view, &layout, &table, scene.as_ref());
 }
 
 /// The area at the left of the brokers: the totals, and the keys of the rows or the brokers without a column.
@@ -109,28 +107,6 @@ fn draw_brokers(pen: &mut Pen<'_>, layout: &ClusterLayout, table: &PartitionTabl
             let heading = longest_fitting(&["replica lag, in records", "replica lag", "lag"], cell.width);
             pen.draw_text(cell.x, cell.y, cell.width, heading, pen.theme.fg(ColorRole::Faint));
         }
-    }
-}
-
-/// The scale of the bars, and the glyphs that can stand without a word. `?` lists those that do not fit.
-fn draw_legend(pen: &mut Pen<'_>, row: Rect, scale: u64) {
-    let theme = pen.theme;
-    let bar = format!("replica lag, 0 to {} records", format_count(scale));
-    let mut x = row.x + 1;
-    for (glyph, role, label) in [
-        (glyphs::LAG, ColorRole::Lag, bar.as_str()),
-        (glyphs::OUT_OF_SYNC, ColorRole::Lag, "out of sync"),
-        (glyphs::DEAD, ColorRole::Dead, "dead"),
-        (glyphs::CONTROLLER, ColorRole::Lead, "controller"),
-        (glyphs::STARTING, ColorRole::Lag, "catching up"),
-        (glyphs::ATTENTION, ColorRole::Lag, "stalled"),
-        (glyphs::HALTED, ColorRole::Lag, "suspended"),
-    ] {
-        if x + 2 + width(label) > row.right() {
-            return;
-        }
-        pen.draw_text(x, row.y, 1, glyph, theme.fg(role));
-        x = pen.draw_text(x + 2, row.y, row.width, label, theme.fg(ColorRole::Dim)) + 3;
     }
 }
 

@@ -38,7 +38,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     y += 1;
     if y < bottom {
         let help = [
-            styled("Lost? ", theme.fg(ColorRole::Dim)),
+            styled("Help: ", theme.fg(ColorRole::Dim)),
             styled("?", theme.bold(ColorRole::Focus)),
             styled(" lists every key, ", theme.fg(ColorRole::Dim)),
             styled(":", theme.bold(ColorRole::Focus)),

@@ -279,7 +279,7 @@ fn describe_effects(view: &ClusterView, link: &NetworkLinkView) -> Vec<(String, 
         let when = if left == 0 { "now".to_owned() } else { format!("in {}", format_duration(left)) };
         let of = pluralize(copies.in_sync.into(), "partition");
         let text = format!(
-            "{follower} cannot fetch from {leader}, so it leaves the ISR of the {of} {leader} leads {when} ({name})."
+            "Broker {follower} cannot fetch from broker {leader}, so it leaves the ISR of {of} {when} ({name})."
         );
         lines.push((text, ColorRole::Lag));
     }
@@ -293,7 +293,7 @@ fn describe_effects(view: &ClusterView, link: &NetworkLinkView) -> Vec<(String, 
     }
     if lines.len() == 1 {
         lines.push((
-            format!("Neither replicates from the other, and neither of {from} and {to} is the controller."),
+            format!("Neither {from} nor {to} is the controller, and neither replicates from the other."),
             ColorRole::Dim,
         ));
     }
@@ -310,14 +310,14 @@ fn describe_replication(
     }
     let all = pluralize(copies.partitions.into(), "partition");
     let (text, role) = if copies.in_sync == copies.partitions {
-        (format!("{follower} follows {leader} in {all}, in sync in all."), ColorRole::Dim)
+        (format!("{follower} follows {leader} in {all} and is in sync."), ColorRole::Dim)
     } else {
         let behind = if copies.behind > 0 {
             format!(", with a lag of {} records", format_count(copies.behind))
         } else {
             String::new()
         };
-        (format!("{follower} follows {leader} in {all}, in sync in {}{behind}.", copies.in_sync), ColorRole::Lag)
+        (format!("{follower} follows {leader} in {all} and is in sync in {}{behind}.", copies.in_sync), ColorRole::Lag)
     };
     Some((text, role))
 }

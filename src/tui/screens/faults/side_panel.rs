@@ -53,7 +53,7 @@ pub(super) fn draw_broker_actions(pen: &mut Pen<'_>, model: &Model, view: &Clust
     let full = broker_fault(view, card.id, FaultKind::DiskFull).map_or("appends fail", |_| "full now: F heals it");
     let rows: [(&str, &str, String, bool); 8] = [
         ("K", "kill −9", short("process ends, cache stays", "the cache stays"), true),
-        ("O", "power loss", short("unsynced records go too", "unsynced is lost"), true),
+        ("O", "power loss", short("unsynced records go too", "loses unsynced data"), true),
         ("S", suspend, note, true),
         ("R", restart, again, true),
         (

@@ -195,7 +195,7 @@ fn open_fault_menu(model: &mut Model) -> Vec<Cmd> {
         item('e', "undo this one", &fault.undo, &fault.undo),
         item('u', "undo the last", "whatever was done last", "undo"),
         item('H', "heal all", "brokers that are down are started", "heal"),
-        item('s', "save as a demo", "what was done since all was well", "save"),
+        item('s', "save as a demo", "the commands since the last heal", "save"),
     ];
     changes::open_menu(model, fault.text.clone(), items)
 }

@@ -106,11 +106,11 @@ fn member_properties(
 fn format_session_timeout(view: &ClusterView, member: &GroupMember) -> String {
     let timeout = format_duration(member.session_timeout_ms);
     let Some(seen_ms) = member.last_request_ms else {
-        return format!("{timeout}; its request waits, which counts as a sign");
+        return format!("{timeout}; its pending request counts as a heartbeat");
     };
     let silent_ms = view.at_ms.saturating_sub(seen_ms);
     let left_ms = member.session_timeout_ms.saturating_sub(silent_ms);
-    format!("{timeout}, last sign {} ago, out in {}", format_duration(silent_ms), format_duration(left_ms))
+    format!("{timeout}, seen {} ago, expires in {}", format_duration(silent_ms), format_duration(left_ms))
 }
 
 /// Its partitions with offsets and lag; those that it will give back or get have a word.

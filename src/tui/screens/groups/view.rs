@@ -351,7 +351,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
     if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.knows_more_than_state()) {
         let (_, role, state) = state_glyph(group.state);
         let x = pen.draw_text(area.x, area.y, area.width, &format!(" {state} "), theme.badge_style(role)) + 1;
-        let text = format!("no details are known of a {kind} group");
+        let text = format!("a {kind} group reports no details");
         pen.draw_text(x, area.y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
         return;
     }
@@ -400,14 +400,14 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         pen.draw_text(x, area.y + 1, step.saturating_sub(1), &text, style);
     }
     if group.state == GroupState::NoCoordinator && area.height >= 3 {
-        let text = format!(
-            "broker {} coordinated it and is gone: members wait until another leads its partition of __consumer_offsets",
-            group.coordinator
-        );
-        pen.draw_text(area.x, area.y + 2, area.width, &text, theme.fg(ColorRole::Dead));
+        let gone = format!("Its coordinator, broker {}, is gone.", group.coordinator);
+        let short = format!("{gone} Its members wait for a new one.");
+        let long = format!("{gone} Its members wait until its partition of __consumer_offsets has a new leader.");
+        let text = crate::pen::longest_fitting(&[&long, &short, &gone], area.width);
+        pen.draw_text(area.x, area.y + 2, area.width, text, theme.fg(ColorRole::Dead));
     } else if group.state == GroupState::Empty && area.height >= 3 {
         let text = match group.is_share_group() {
-            true => "no members: what was accepted stays so, and new records wait",
+            true => "no members: accepted records stay accepted, and new ones wait",
             false => "no members: committed offsets stay, and lag grows with each write",
         };
         pen.draw_text(area.x + 1, area.y + 2, area.width, text, theme.fg(ColorRole::Dim));
@@ -492,7 +492,7 @@ fn assignment_glyph(member: &GroupMember, name: &PartitionName, is_paused: bool)
 fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
     if group.rebalances.is_empty() {
-        pen.draw_text(area.x, area.y, area.width, "none since this coordinator began", theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, "none since this coordinator took over", theme.fg(ColorRole::Dim));
         return;
     }
     let head = theme.fg(ColorRole::Faint);
@@ -580,7 +580,7 @@ fn describe_rebalance(
             let how = if group.reads_during_rebalance { "in progress for" } else { "reading paused for" };
             (members, format!("{how} {}", format_duration(view.at_ms.saturating_sub(rebalance.at_ms))))
         }
-        None => (String::new(), "another one came before its end".to_owned()),
+        None => (String::new(), "interrupted by the next one".to_owned()),
     }
 }
 

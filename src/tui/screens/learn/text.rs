@@ -257,7 +257,7 @@ impl RenderedLesson {
                 self.rows.push(vec![styled(" The end ", theme.badge_style(ColorRole::Sync))]);
                 let (right, answered) = lesson.score;
                 if answered > 0 {
-                    let score = format!("You predicted {right} of {answered} right.");
+                    let score = format!("You got {right} of {answered} predictions right.");
                     self.push_wrapped(
                         styled("", theme.fg(ColorRole::Text)),
                         &[styled(score, theme.fg(ColorRole::Text))],

@@ -120,7 +120,7 @@ fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     }
 
     if has_note {
-        let text = "Same epoch and start = same records.";
+        let text = "Equal starts mean equal records.";
         let y = area.y + 2 + u16::try_from(shown.len()).unwrap_or(0);
         pen.draw_text(area.x, y, area.width, text, theme.fg(ColorRole::Dim));
     }
@@ -233,7 +233,7 @@ fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     let area = draw_heading(pen, area, "Producers", count.as_deref().unwrap_or_default());
     if detail.producers.is_empty() {
         let text = match detail.producer_count {
-            Some(_) => "none with an id: without idempotence a retry may write twice",
+            Some(_) => "None is idempotent, so a retry may write a record twice.",
             None => "no leader has reported them",
         };
         pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));

@@ -6,7 +6,7 @@
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_offset, pluralize};
-use crate::pen::{Pen, styled};
+use crate::pen::{Pen, styled, wrap};
 use crate::theme::ColorRole;
 use kafkarium_view::{PartitionDetailView, TruncationStage, TruncationView};
 use ratatui::layout::Rect;
@@ -49,9 +49,9 @@ pub(super) fn draw_truncation_steps(
 fn step_title(step: u8, truncation: &TruncationView) -> String {
     match step {
         1 => format!(" 1 Has {} extra ", format_offset(truncation.from - truncation.to)),
-        2 => " 2 Asks where ".to_owned(),
-        3 => " 3 Cuts its log ".to_owned(),
-        _ => " 4 Copies, rejoins ".to_owned(),
+        2 => " 2 Asks the leader ".to_owned(),
+        3 => " 3 Truncates ".to_owned(),
+        _ => " 4 Catches up ".to_owned(),
     }
 }
 
@@ -67,11 +67,22 @@ fn step_text(step: u8, truncation: &TruncationView) -> String {
         2 => {
             let at = format_offset(truncation.from);
             let to = format_offset(truncation.to);
-            format!("Fetch at {at}, last {old}. Answer of {leader}: that ends at {to}.")
+            format!("It fetches at {at}, and {leader} replies that {old} ends at {to}.")
         }
-        3 => format!("Truncates to {}. Now its log is a prefix of the leader’s.", format_offset(truncation.to)),
-        _ if truncation.is_over => format!("Has copied epoch {} and is in sync again.", truncation.leader_epoch),
-        _ => format!("Fetches epoch {}. At the high watermark it re-enters the ISR.", truncation.leader_epoch),
+        3 => format!("It truncates to {}. Its log now matches the leader’s.", format_offset(truncation.to)),
+        _ if truncation.is_over => format!("It has fetched epoch {} and is in sync again.", truncation.leader_epoch),
+        _ => format!("It fetches epoch {}, and rejoins the ISR at the high watermark.", truncation.leader_epoch),
+    }
+}
+
+/// The text of a step for a box that has no room for [`step_text`].
+fn short_step_text(step: u8, truncation: &TruncationView) -> String {
+    match step {
+        1 => format!("Only broker {} has these records.", truncation.broker),
+        2 => format!("The logs diverge at {}.", format_offset(truncation.to)),
+        3 => format!("It truncates to {}.", format_offset(truncation.to)),
+        _ if truncation.is_over => "It is in sync again.".to_owned(),
+        _ => format!("It fetches epoch {}.", truncation.leader_epoch),
     }
 }
 
@@ -128,5 +139,9 @@ fn draw_step(
 
     let text_y = y + 1 + u16::from(is_spacious);
     let style = theme.fg(if is_current { ColorRole::Text } else { ColorRole::Dim });
-    pen.draw_paragraph(inside, text_y, &step_text(step, truncation), style);
+    let mut text = step_text(step, truncation);
+    if wrap(&text, inside.width).len() > inside.bottom().saturating_sub(text_y).into() {
+        text = short_step_text(step, truncation);
+    }
+    pen.draw_paragraph(inside, text_y, &text, style);
 }

@@ -115,7 +115,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, body: Rect) {
     let lines = [
         (text.as_str(), theme.bold(ColorRole::Text)),
         ("This screen shows the replicas of one partition beside each other.", theme.fg(ColorRole::Dim)),
-        ("1 and ↵ choose one, :xray orders-0 goes to it", theme.fg(ColorRole::Client)),
+        ("Choose one on screen 1 with ↵, or type :xray orders-0.", theme.fg(ColorRole::Client)),
     ];
     pen.draw_centered_lines(body, lines);
 }
@@ -134,8 +134,7 @@ fn draw_summary(
     let end = frame.body.right().saturating_sub(1);
     let free_from = pen.draw_styled(x, layout.title, end.saturating_sub(x), &summary_pieces(theme, detail, frame)) + 2;
 
-    let notes =
-        ["batches were not in view at this moment: not recorded", "not in view then: not recorded", "not recorded"];
+    let notes = ["batches not recorded, because this screen was closed", "batches not recorded", "not recorded"];
     if is_unrecorded && let Some(note) = notes.into_iter().find(|note| free_from + width(note) <= end) {
         pen.draw_text_right(free_from, end, layout.title, note, theme.fg(ColorRole::Lag));
         return;

@@ -5,7 +5,7 @@ use crate::numbers::{format_count, pluralize};
 use kafkarium_view::{ClusterView, PipelineGraph};
 
 pub(super) fn pipelines_headline(view: &ClusterView) -> Option<StatusHeadline> {
-    let pipelines = view.pipelines.as_deref()?;
+    let pipelines = view.pipelines_for_findings()?;
     // The trend of an attached cluster's groups is known only after several responses.
     let mut inputs = pipelines.applications.iter().flat_map(|one| &one.reads);
     inputs.all(|edge| edge.records_per_s.is_some()).then(|| healthy_headline(pipelines))?

@@ -58,7 +58,7 @@ pub(super) fn draw_sampled_records(
         rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
     }
     if tap.passages.is_empty() {
-        return draw_notice(pen, "No record has passed it that is still there.", ColorRole::Dim, rows);
+        return draw_notice(pen, "None of its records is still in a topic.", ColorRole::Dim, rows);
     }
     draw_table(pen, view, tap, rows);
 }

@@ -93,10 +93,10 @@ fn leaderless_partition_texts(view: &ClusterView) -> [String; 3] {
     let partitions = pluralize(u64::from(gone), "partition");
     let have = if gone == 1 { "has" } else { "have" };
     let others =
-        if gone < all { " The others are read; writes continue where every in-sync replica is up." } else { "" };
+        if gone < all { " The others can be read, and writes continue where every in-sync replica is up." } else { "" };
     [
         format!(
-            "{partitions} {have} no leader, and only a controller can elect one: no read and no write gets an answer there.{others}"
+            "{partitions} {have} no leader, and only a controller can elect one: reads and writes fail there.{others}"
         ),
         format!("{partitions} {have} no leader, and only a controller can elect one.{others}"),
         format!("{partitions} {have} no leader until there is a controller."),

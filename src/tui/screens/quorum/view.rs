@@ -113,7 +113,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 fn draw_empty_state(pen: &mut Pen<'_>, body: Rect) {
-    let text = "No voter has been heard of yet: each reads its log, then they elect a controller.";
+    let text = "No voter has reported yet. Each reads its log, and then they elect a controller.";
     let y = body.y + body.height / 2;
     let cells = width(text).min(body.width);
     pen.draw_text(body.x + (body.width - cells) / 2, y, cells, text, pen.theme.fg(ColorRole::Dim));
@@ -148,7 +148,7 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
         (_, QuorumState::Follower | QuorumState::Observer) => {
             let leader = replica.leader.map_or_else(|| UNKNOWN.to_owned(), |leader| leader.to_string());
             match is_slow && replica.is_voter && replica.timer.is_some() {
-                true => format!("follows {leader}, misses it {}", left("").trim()),
+                true => format!("follows {leader}, times out {}", left("").trim()),
                 false => format!("follows {leader}"),
             }
         }
@@ -348,7 +348,7 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout
     pen.draw_heading(area, area.y, title, &details);
     if quorum.ballots.is_empty() {
         let is_outside = view.host.attached.is_some();
-        let reason = if is_outside { lists::NOT_EXPOSED_LABEL } else { "no vote of this epoch is known any more" };
+        let reason = if is_outside { lists::NOT_EXPOSED_LABEL } else { "the votes of this epoch are no longer known" };
         pen.draw_text(area.x, area.y + 1, area.width, reason, theme.fg(ColorRole::Dim));
         return;
     }

@@ -231,11 +231,11 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
     }
     if screen.is_empty() {
         let text = if screen.until_ms.is_some() {
-            "No record of this moment was read while it was the present: not recorded."
+            "The records of this moment were not recorded, because none was read then."
         } else if screen.is_searching() {
             "No record meets the condition so far: all records are read, the oldest first."
         } else if screen.is_filtered() {
-            "No record meets the condition so far. / changes it, o and t begin elsewhere."
+            "No record meets the condition so far. / changes it, and o and t go to an offset or a time."
         } else {
             "No record yet. Records appear when they are committed. p sends one."
         };

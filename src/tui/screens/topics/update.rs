@@ -180,7 +180,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let setting = &detail.settings.get(model.topics.selected_setting_index(detail));
     if let Some(setting) = setting.filter(|setting| setting.set_by == TopicConfigSourceView::Topic) {
         let line = format!("config alter topic {name} --delete {}", setting.name);
-        items.push(changes::new_menu_item('b', format!("{} back", setting.name), "as the cluster has it", line));
+        items.push(changes::new_menu_item('b', format!("{} back", setting.name), "use the cluster's value", line));
     }
     let replicas = detail.row.replicas;
     if (replicas as usize) < model.view.brokers.len() {

@@ -180,7 +180,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &
         draw_upcoming_messages(pen, view, wire, lifelines, Rect { y: list.y + used, height: *upcoming_rows, ..area });
     }
     if wire.messages.is_empty() {
-        let text = "No message fits. z shows all, / changes the filter.";
+        let text = "No message matches. z shows all, and / changes the filter.";
         pen.draw_text(area.x + 2, area.y + area.height / 2, area.width, text, pen.theme.fg(ColorRole::Dim));
     }
 }

@@ -177,7 +177,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
         ),
     ];
     items.push(changes::new_menu_item('c', "cut the link", "the way back works", format!("link cut {link}")));
-    items.push(changes::new_menu_item('e', "heal the link", "as if nothing had been", format!("link heal {link}")));
+    items.push(changes::new_menu_item('e', "heal the link", "removes all of its faults", format!("link heal {link}")));
     changes::open_menu(model, format!("{} to {}", message.api, endpoint_name(&message.to)), items)
 }
 

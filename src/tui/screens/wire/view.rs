@@ -111,7 +111,7 @@ pub(super) fn hit_test(
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let body = frame.body;
     let Some(wire) = &view.wire else {
-        let text = "Recording begins with the next picture.";
+        let text = "The capture of messages is starting.";
         pen.draw_text(body.x + 2, body.y + body.height / 2, body.width, text, pen.theme.fg(ColorRole::Dim));
         return;
     };

@@ -1,0 +1,219 @@
+//! The last events in words, one line each with its time.
+//!
+//! ```text
+//!  12:04:29.1  kill −9 broker 2; kill −9 broker 3
+//!  12:04:29.7  14 partitions have no leader (ended after 873 ms)
+//! ```
+//! Invariants: the selected event always has a line. An event that has ended says so, and one that a later event corrects has no line.
+
+use super::mark;
+use crate::numbers::{format_duration, format_event_time, format_round_duration};
+use crate::pen::{Pen, StyledText, styled, styled_width, width};
+use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use kafkarium_view::{ClusterView, TimelineEvent, TimelineEventKind};
+use ratatui::layout::Rect;
+
+/// Events of one kind within this time share a line, such as the two of `kill 2 3`. In milliseconds.
+const SAME_MOMENT_MS: u64 = 300;
+
+/// The events of one line, the oldest first. There is at least one.
+pub(crate) struct EventLine<'a> {
+    events: Vec<&'a TimelineEvent>,
+}
+
+impl<'a> EventLine<'a> {
+    pub(crate) fn of(event: &'a TimelineEvent) -> EventLine<'a> {
+        EventLine { events: vec![event] }
+    }
+
+    pub(crate) fn newest(&self) -> &'a TimelineEvent {
+        self.events[self.events.len() - 1]
+    }
+
+    /// Whether an older event has the same kind, start and end.
+    fn accepts(&self, event: &TimelineEvent) -> bool {
+        let own = self.newest();
+        let is_same_end = match (own.until_ms, event.until_ms) {
+            (Some(one), Some(other)) => one.abs_diff(other) <= SAME_MOMENT_MS,
+            (one, other) => one == other,
+        };
+        own.kind == event.kind && own.at_ms.abs_diff(event.at_ms) <= SAME_MOMENT_MS && is_same_end
+    }
+
+    /// The time, the texts that fit into `cells`, and how the events have ended. A selected line also has its distance from the shown time.
+    pub(crate) fn pieces(
+        &self,
+        theme: &Theme,
+        view: &ClusterView,
+        cells: u16,
+        is_selected: bool,
+    ) -> Vec<StyledText<'static>> {
+        let event = self.newest();
+        let dim = theme.fg(ColorRole::Dim);
+        let time = styled(format!("{}  ", format_event_time(view, event)), dim);
+
+        let mut notes = String::new();
+        if let Some(until_ms) = event.until_ms {
+            notes = format!(" (ended after {})", format_duration(until_ms.saturating_sub(event.at_ms)));
+        }
+        if is_selected {
+            notes += &match view.at_ms.checked_sub(event.at_ms) {
+                Some(ago_ms) => format!("  {} ago", format_duration(ago_ms)),
+                None => format!("  {} later", format_duration(event.at_ms - view.at_ms)),
+            };
+        }
+
+        let texts: Vec<String> = self.events.iter().map(|event| describe(view, event)).collect();
+        let available = cells.saturating_sub(styled_width(std::slice::from_ref(&time)) + width(&notes));
+        let role = match mark::event_indicator(event.kind).role {
+            _ if event.until_ms.is_some() => ColorRole::Dim,
+            role @ (ColorRole::Dead | ColorRole::Lag) => role,
+            _ => ColorRole::Text,
+        };
+        vec![time, styled(join_fitting(&texts, available), theme.fg(role)), styled(notes, dim)]
+    }
+}
+
+/// The text of an event. Those that name a node only by its id get the missing words.
+fn describe(view: &ClusterView, event: &TimelineEvent) -> String {
+    let Some(id) = event.broker else { return event.text.clone() };
+    let node = view.node_name(id);
+    match event.kind {
+        TimelineEventKind::Fenced if view.host.attached.is_none() => format!("the controller fenced {node}"),
+        _ => match event.text.strip_prefix(&format!("{id} ")).filter(|rest| rest.starts_with("is ")) {
+            Some(rest) => format!("{node} {rest}"),
+            None => event.text.clone(),
+        },
+    }
+}
+
+/// As many texts as fit, but at least one, and the number of the others.
+fn join_fitting(texts: &[String], cells: u16) -> String {
+    let join = |count: usize| match texts.len() - count {
+        0 => texts.join("; "),
+        others => format!("{}; and {others} more", texts[..count].join("; ")),
+    };
+    (2..=texts.len()).rev().map(join).find(|joined| width(joined) <= cells).unwrap_or_else(|| join(1))
+}
+
+/// Whether an event would only crowd out others: a stall that is over, or one that the events of these later lines replace.
+fn is_outdated(event: &TimelineEvent, later: &[EventLine<'_>]) -> bool {
+    let mut of_same_kind = later.iter().map(EventLine::newest).filter(|other| other.kind == event.kind);
+    match event.kind {
+        TimelineEventKind::HighWatermarkStalled => !event.ongoing,
+        // Each report of a loss has the total so far.
+        TimelineEventKind::RecordsLost => of_same_kind.any(|other| other.partition == event.partition),
+        // Without a majority, a voter becomes a candidate again and again.
+        TimelineEventKind::CandidateStands => of_same_kind.any(|other| other.broker == event.broker),
+        _ => false,
+    }
+}
+
+/// The lines of an area, each with its row, the oldest first. They end with the selected event, or else at the shown time.
+pub(crate) fn lines(view: &ClusterView, area: Rect, selected: Option<u64>) -> Vec<(u16, EventLine<'_>)> {
+    let events = &view.timeline.events;
+    let happened = events.partition_point(|event| event.at_ms <= view.at_ms);
+    let mut lines = newest_lines(&events[..happened], area.height.into(), selected);
+
+    let is_listed = |id| lines.iter().any(|line| line.newest().id == id);
+    if let Some(position) = events.iter().position(|event| Some(event.id) == selected && !is_listed(event.id)) {
+        lines = newest_lines(&events[..=position], area.height.into(), selected);
+    }
+    (area.y..).zip(lines.into_iter().rev()).collect()
+}
+
+/// The last lines of some events, the newest first. The selected event shares its line with no other.
+fn newest_lines(events: &[TimelineEvent], count: usize, selected: Option<u64>) -> Vec<EventLine<'_>> {
+    let mut lines: Vec<EventLine<'_>> = Vec::new();
+    for event in events.iter().rev() {
+        let is_selected = Some(event.id) == selected;
+        if !is_selected && is_outdated(event, &lines) {
+            continue;
+        }
+        let can_share =
+            |line: &EventLine<'_>| !is_selected && Some(line.newest().id) != selected && line.accepts(event);
+        match lines.iter().position(can_share) {
+            Some(index) => lines[index].events.insert(0, event),
+            None if lines.len() < count => lines.push(EventLine::of(event)),
+            None => {}
+        }
+    }
+    lines
+}
+
+pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, selected: Option<u64>) {
+    let theme = pen.theme;
+    let cells = area.width.saturating_sub(2);
+    let lines = lines(view, area, selected);
+    if lines.is_empty() && !area.is_empty() && view.timeline.events.is_empty() {
+        let text = format!("There are no events in these {}.", format_round_duration(view.timeline.window_ms));
+        pen.draw_text(area.x + 1, area.y, cells, &text, theme.fg(ColorRole::Faint));
+    }
+
+    for (y, line) in lines {
+        let is_selected = Some(line.newest().id) == selected;
+        if is_selected {
+            pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
+        }
+        pen.draw_styled(area.x + 1, y, cells, &line.pieces(theme, view, cells, is_selected));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use TimelineEventKind::{BrokerDied, HighWatermarkStalled, LeaderLost, RecordsLost};
+
+    fn view_with(events: &[(u64, TimelineEventKind, &str, Option<u64>)]) -> ClusterView {
+        let mut view = ClusterView { at_ms: 9_000, ..ClusterView::default() };
+        for (&(at_ms, kind, text, until_ms), id) in events.iter().zip(1..) {
+            let text = text.to_owned();
+            let event = TimelineEvent {
+                id,
+                at_ms,
+                since_ms: None,
+                until_ms,
+                ongoing: false,
+                kind,
+                text,
+                broker: None,
+                partition: None,
+            };
+            view.timeline.events.push(event);
+        }
+        view
+    }
+
+    /// The lines without their times.
+    fn texts(view: &ClusterView, cells: u16, rows: u16, selected: Option<u64>) -> Vec<String> {
+        let text = |line: EventLine<'_>| {
+            line.pieces(&Theme::default(), view, cells, false).into_iter().skip(1).map(|(text, _)| text).collect()
+        };
+        lines(view, Rect::new(0, 0, cells, rows), selected).into_iter().map(|(_, line)| text(line)).collect()
+    }
+
+    #[test]
+    fn the_faults_of_one_command_share_a_line_that_counts_those_without_room() {
+        let view = view_with(&[
+            (1_000, BrokerDied, "kill −9 broker 2", None),
+            (1_002, LeaderLost, "t-0 has no leader", Some(1_875)),
+            (1_004, BrokerDied, "kill −9 broker 3", None),
+        ]);
+        let ended = "t-0 has no leader (ended after 873 ms)";
+        assert_eq!(texts(&view, 80, 2, None), [ended, "kill −9 broker 2; kill −9 broker 3"]);
+        assert_eq!(texts(&view, 42, 1, None), ["kill −9 broker 2; and 1 more"]);
+    }
+
+    #[test]
+    fn outdated_and_later_events_have_a_line_only_while_they_are_selected() {
+        let view = view_with(&[
+            (1_000, RecordsLost, "17 lost", None),
+            (2_000, RecordsLost, "214 lost", None),
+            (3_000, HighWatermarkStalled, "stalled", Some(3_500)),
+            (9_500, BrokerDied, "later", None),
+        ]);
+        assert_eq!(texts(&view, 80, 4, None), ["214 lost"]);
+        assert_eq!(texts(&view, 80, 1, Some(1)), ["17 lost"]);
+        assert_eq!(texts(&view, 80, 2, Some(4)), ["214 lost", "later"]);
+    }
+}

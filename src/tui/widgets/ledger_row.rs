@@ -1,0 +1,112 @@
+//! The row of the ledger: what has become of the acknowledged records, and a broken rule of the cluster.
+//!
+//! Invariant: losses are shown at every width, also if only other programs write.
+
+use crate::glyphs;
+use crate::numbers::{format_count, format_duration, pluralize};
+use crate::pen::{Pen, StyledText, styled, styled_width};
+use crate::theme::{ColorRole, Theme};
+use kafkarium_view::{ClusterView, LedgerView};
+use ratatui::layout::Rect;
+
+/// Whether the row has something to show. The brokers of a hosted cluster report the losses of all producers.
+pub(crate) fn has_content(view: &ClusterView) -> bool {
+    view.ledger.is_some() || view.host.attached.is_none() && !view.health.no_topics
+}
+
+pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, view: &ClusterView) {
+    if !has_content(view) {
+        return;
+    }
+    let theme = pen.theme;
+    let broken = view.verdict.broken.as_ref();
+    let is_harmed = view.ledger.is_some_and(|ledger| ledger.lost + ledger.duplicated + ledger.reordered > 0);
+    let (glyph, role) = match view.ledger {
+        _ if broken.is_some() || is_harmed || view.health.lost.is_some() => (glyphs::DEAD, ColorRole::Dead),
+        Some(LedgerView { unknown_since_ms: None, .. }) => (glyphs::DONE, ColorRole::Sync),
+        Some(_) => (glyphs::ATTENTION, ColorRole::Lag),
+        None => (" ", ColorRole::Dim),
+    };
+    let mut pieces = vec![styled(format!("{glyph} "), theme.bold(role))];
+    if let Some(broken) = broken {
+        pieces.push(styled(format!("{} broken   ", broken.rule), theme.bold(ColorRole::Dead)));
+    }
+
+    let cells = row.width.saturating_sub(2);
+    match (view.ledger, &view.health.lost) {
+        (Some(ledger), _) => {
+            // On a narrow terminal there are fewer words, but always the losses.
+            let available = cells.saturating_sub(styled_width(&pieces));
+            let counts = |length| ledger_pieces(theme, ledger, view.at_ms, length);
+            let mut longer_forms =
+                [LedgerLength::Full, LedgerLength::Long, LedgerLength::Short].into_iter().map(counts);
+            let fitting = longer_forms.find(|form| styled_width(form) <= available);
+            pieces.extend(fitting.unwrap_or_else(|| counts(LedgerLength::Shortest)));
+        }
+        (None, Some(lost)) => {
+            pieces.push(styled(
+                format!("{} lost", pluralize(lost.count, "acknowledged record")),
+                theme.bold(ColorRole::Dead),
+            ));
+        }
+        (None, None) => pieces.push(styled("No acknowledged record is known to be lost.", theme.fg(ColorRole::Dim))),
+    }
+    pen.draw_styled(row.x + 1, row.y, cells, &pieces);
+}
+
+/// How many words the ledger's row has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LedgerLength {
+    Shortest,
+    Short,
+    Long,
+    Full,
+}
+
+/// The counts of the ledger with their words.
+fn ledger_pieces(theme: &Theme, ledger: LedgerView, now_ms: u64, length: LedgerLength) -> Vec<StyledText<'static>> {
+    let dim = theme.fg(ColorRole::Dim);
+    let strong = theme.bold(ColorRole::Text);
+    let acknowledged = if length == LedgerLength::Full { " records acknowledged" } else { " acknowledged" };
+    let mut pieces = vec![styled(format_count(ledger.acked), strong), styled(acknowledged, dim)];
+
+    if length > LedgerLength::Shortest {
+        let readable = ledger.readable.saturating_sub(ledger.unavailable);
+        pieces.extend([styled(format!("   {}", format_count(readable)), strong), styled(" readable", dim)]);
+    }
+    if ledger.unavailable > 0 {
+        pieces.push(styled(format!("   {} unavailable", format_count(ledger.unavailable)), theme.bold(ColorRole::Lag)));
+    }
+
+    // The other counts are those of the program's own producers, so they need not add up with the losses.
+    let has_foreign_losses = ledger.lost > ledger.acked.saturating_sub(ledger.readable);
+    let lost = match length {
+        _ if !has_foreign_losses => "lost",
+        LedgerLength::Full | LedgerLength::Long => "lost, counting other programs too",
+        LedgerLength::Short | LedgerLength::Shortest => "lost (all producers)",
+    };
+    let is_crowded = length == LedgerLength::Shortest && ledger.unavailable + ledger.unacked_sent > 0
+        || length <= LedgerLength::Short && has_foreign_losses;
+    for (count, word) in [(ledger.lost, lost), (ledger.duplicated, "duplicated"), (ledger.reordered, "reordered")] {
+        if count == 0 && word != lost && is_crowded {
+            continue;
+        }
+        let style = if count > 0 { theme.bold(ColorRole::Dead) } else { strong };
+        pieces.extend([styled(format!("   {}", format_count(count)), style), styled(format!(" {word}"), dim)]);
+    }
+
+    if ledger.unacked_sent > 0 {
+        let found = format_count(ledger.unacked_found);
+        let sent = format_count(ledger.unacked_sent);
+        pieces.push(styled(format!("   acks=0: {found} of {sent} stored"), dim));
+    }
+    if let Some(since_ms) = ledger.unknown_since_ms {
+        let age = format_duration(now_ms.saturating_sub(since_ms));
+        let text = match length {
+            LedgerLength::Full | LedgerLength::Long => format!("   these counts are uncertain for the last {age}"),
+            LedgerLength::Short | LedgerLength::Shortest => format!("   unknown for {age}"),
+        };
+        pieces.push(styled(text, theme.fg(ColorRole::Lag)));
+    }
+    pieces
+}
