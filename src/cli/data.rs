@@ -59,40 +59,70 @@ impl From<DataDirError> for CliError {
     }
 }
 
+/// The folders that a command covers.
+struct SelectedFolders {
+    /// The folder that a start with the same options uses.
+    main: PathBuf,
+    /// The folders of compose projects, which can include `main`.
+    projects: Vec<PathBuf>,
+}
+
+impl SelectedFolders {
+    fn only(main: PathBuf) -> SelectedFolders {
+        SelectedFolders { main, projects: Vec::new() }
+    }
+
+    /// Locks every folder before any is changed, and creates none.
+    fn lock_all(&self, lock: impl Fn(&Path) -> Result<DataDir, DataDirError>) -> Result<Vec<DataDir>, CliError> {
+        let selected = self.projects.iter().chain([&self.main]).map(PathBuf::as_path);
+        let existing: BTreeSet<&Path> = selected.filter(|path| path.is_dir()).collect();
+        if existing.is_empty() {
+            let reason = format!("{} does not exist: there are no data", self.main.display());
+            return Err(CliError::new(ExitStatus::NoInput, reason));
+        }
+
+        Ok(existing.into_iter().map(lock).collect::<Result<_, _>>()?)
+    }
+}
+
 impl DataDirCommandArgs {
     /// Runs the subcommand.
     pub(crate) fn run(&self) -> CliResult {
-        let (folder, projects) = self.select_folders()?;
+        let folders = self.select_folders()?;
         match self.verb {
-            DataDirSubcommand::Path => output::print_text(&folder.to_string_lossy()),
+            DataDirSubcommand::Path => output::print_text(&folders.main.to_string_lossy()),
             DataDirSubcommand::Compact => {
                 let open = |folder: &Path| DataDir::open(&DataDirLocation::Folder(folder.to_owned()));
-                compact_stores(&lock_all(&folder, &projects, open)?)
+                compact_stores(&folders.lock_all(open)?)
             }
             DataDirSubcommand::Reset { yes } => {
-                let locked = lock_all(&folder, &projects, DataDir::lock_existing)?;
+                let locked = folders.lock_all(DataDir::lock_existing)?;
                 delete_all_data(&locked, yes)?;
+
                 // Otherwise the folders of former projects would accumulate.
-                Ok(projects.iter().try_for_each(|folder| files::remove_all(folder))?)
+                Ok(folders.projects.iter().try_for_each(|folder| files::remove_all(folder))?)
             }
         }
     }
 
-    /// The folder that a start with these options uses, and the folders of projects that the command covers.
-    fn select_folders(&self) -> Result<(PathBuf, Vec<PathBuf>), CliError> {
+    fn select_folders(&self) -> Result<SelectedFolders, CliError> {
         if let Some(folder) = &self.data {
-            return Ok((folder.clone(), Vec::new()));
+            return Ok(SelectedFolders::only(folder.clone()));
         }
+
         let mut projects = all_project_folders();
-        let Some(file) = self.compose.first() else { return Ok((data_dir::default_folder()?, projects)) };
+        let Some(file) = self.compose.first() else {
+            return Ok(SelectedFolders { main: data_dir::default_folder()?, projects });
+        };
+
         match ProjectFolder::locate(&kafkarium_compose::project_file(file)?, None)? {
-            ProjectFolder::Own(folder) => {
+            ProjectFolder::Own(main) => {
                 // Further clusters of the file have an extension.
-                projects.retain(|other| other.file_stem() == folder.file_name());
+                projects.retain(|other| other.file_stem() == main.file_name());
                 if projects.is_empty() && !file.exists() {
                     return Err(CliError::at_path(ExitStatus::NoInput, file, "there is no such file"));
                 }
-                Ok((folder, projects))
+                Ok(SelectedFolders { main, projects })
             }
             ProjectFolder::Shared(folder, _) if matches!(self.verb, DataDirSubcommand::Reset { .. }) => {
                 Err(CliError::usage(format!(
@@ -100,32 +130,17 @@ impl DataDirCommandArgs {
                     folder.display()
                 )))
             }
-            ProjectFolder::Shared(folder, _) => Ok((folder, Vec::new())),
+            ProjectFolder::Shared(folder, _) => Ok(SelectedFolders::only(folder)),
         }
     }
 }
 
-/// Locks every folder before any is changed, and creates none.
-fn lock_all(
-    folder: &Path,
-    projects: &[PathBuf],
-    lock: impl Fn(&Path) -> Result<DataDir, DataDirError>,
-) -> Result<Vec<DataDir>, CliError> {
-    let existing: BTreeSet<&Path> =
-        projects.iter().map(PathBuf::as_path).chain([folder]).filter(|path| path.is_dir()).collect();
-    if existing.is_empty() {
-        return Err(CliError::new(
-            ExitStatus::NoInput,
-            format!("{} does not exist: there are no data", folder.display()),
-        ));
-    }
-    Ok(existing.into_iter().map(lock).collect::<Result<_, _>>()?)
-}
-
-fn delete_all_data(data_dirs: &[DataDir], yes: bool) -> CliResult {
+/// Empties the folders. Unless `is_confirmed`, it asks first.
+fn delete_all_data(data_dirs: &[DataDir], is_confirmed: bool) -> CliResult {
     let describe = |one: &DataDir| format!("{} ({})", one.folder().display(), ByteSize(total_used_bytes(one.folder())));
     let what = format!("everything in {}", data_dirs.iter().map(describe).collect::<Vec<_>>().join("\n  and "));
-    if !yes {
+
+    if !is_confirmed {
         if !io::stdin().is_terminal() {
             return Err(CliError::usage(format!("this deletes {what}: confirm with --yes")));
         }
@@ -133,45 +148,65 @@ fn delete_all_data(data_dirs: &[DataDir], yes: bool) -> CliResult {
             return Err(CliError::failed("nothing was deleted"));
         }
     }
+
     // The default folder comes last: it may be empty, and need the space of the others for its mark.
     data_dirs.iter().rev().try_for_each(DataDir::reset)?;
     output::print_notice(&format!("Deleted {what}."));
     Ok(())
 }
 
+/// Compacts the store in each log directory, and prints the sizes. Fails at the end if a store could not be compacted.
 fn compact_stores(data_dirs: &[DataDir]) -> CliResult {
-    let mut before = 0;
-    let mut after = 0;
-    let mut count = 0_u32;
-    let mut failure = None;
-    for folder in data_dirs.iter().flat_map(DataDir::broker_directories).flat_map(|broker| used_log_dirs(&broker)) {
-        let old_bytes = used_bytes(&folder);
-        // The space of the other stores may be what this one lacks.
-        if let Err(error) = compact_log_dir(&folder, &StoreOptions::default()) {
+    let brokers = data_dirs.iter().flat_map(DataDir::broker_directories);
+    let log_dirs = brokers.flat_map(|broker| used_log_dirs(&broker));
+
+    let mut total_before_bytes = 0;
+    let mut total_after_bytes = 0;
+    let mut store_count = 0_u32;
+    let mut last_failure = None;
+    for log_dir in log_dirs {
+        let before_bytes = used_bytes(&log_dir);
+        if let Err(error) = compact_log_dir(&log_dir, &StoreOptions::default()) {
             output::print_notice(&error.to_string());
-            failure = Some(CliError::new(ExitStatus::Io, format!("{} is not compacted", folder.display())));
+            last_failure = Some(CliError::new(ExitStatus::Io, format!("{} is not compacted", log_dir.display())));
+            // The other stores may free the space that this one needs in a second attempt.
             continue;
         }
-        let new_bytes = used_bytes(&folder);
-        before = before + old_bytes;
-        after = after + new_bytes;
-        count = count + 1;
-        output::print_notice(&format!("{}: {} to {}", folder.display(), ByteSize(old_bytes), ByteSize(new_bytes)));
+
+        let after_bytes = used_bytes(&log_dir);
+        output::print_notice(&format!(
+            "{}: {} to {}",
+            log_dir.display(),
+            ByteSize(before_bytes),
+            ByteSize(after_bytes)
+        ));
+        total_before_bytes += before_bytes;
+        total_after_bytes += after_bytes;
+        store_count += 1;
     }
-    output::print_text(&format!("{count} files: {} before, {} after", ByteSize(before), ByteSize(after)))?;
-    failure.map_or(Ok(()), Err)
+
+    let before = ByteSize(total_before_bytes);
+    let after = ByteSize(total_after_bytes);
+    output::print_text(&format!("{store_count} files: {before} before, {after} after"))?;
+    last_failure.map_or(Ok(()), Err)
 }
 
 /// The space that the files of one folder take on the disk, without its subfolders.
 fn used_bytes(folder: &Path) -> u64 {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten().filter_map(|entry| entry.metadata().ok());
-    entries.filter(fs::Metadata::is_file).map(|file| files::allocated_bytes(&file)).sum()
+    let metadata = readable_entries(folder).filter_map(|entry| entry.metadata().ok());
+    metadata.filter(fs::Metadata::is_file).map(|file| files::allocated_bytes(&file)).sum()
 }
 
 /// The same with its subfolders, except those of projects; links are not followed.
 fn total_used_bytes(folder: &Path) -> u64 {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    let subfolders = entries
-        .filter(|entry| entry.file_name() != PROJECTS_FOLDER && entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    let is_counted_folder = |entry: &fs::DirEntry| {
+        entry.file_name() != PROJECTS_FOLDER && entry.file_type().is_ok_and(|kind| kind.is_dir())
+    };
+    let subfolders = readable_entries(folder).filter(is_counted_folder);
     used_bytes(folder) + subfolders.map(|entry| total_used_bytes(&entry.path())).sum::<u64>()
+}
+
+/// The entries of a folder. Errors are skipped, because the sizes are only printed.
+fn readable_entries(folder: &Path) -> impl Iterator<Item = fs::DirEntry> {
+    fs::read_dir(folder).into_iter().flatten().flatten()
 }
