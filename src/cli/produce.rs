@@ -163,7 +163,7 @@ struct ProduceCommandProgress {
     written: u64,
     written_bytes: u64,
     failed: u64,
-    /// The failed records that were sent: whether they were written is unknown.
+    /// The failed records that may be in the log all the same.
     unconfirmed: u64,
     first_failure: Option<(String, Option<ErrorCode>)>,
     input_failure: Option<CliError>,
@@ -521,8 +521,7 @@ impl ProduceArgs {
             }
             Err(reason) => {
                 stats.failed += 1;
-                // It was sent in a batch that got no response.
-                stats.unconfirmed += u64::from(matches!(reason, DeliveryError::TimedOut(_)) && delivery.crc.is_some());
+                stats.unconfirmed += u64::from(delivery.may_be_written);
                 let at = delivery.partition.as_ref().map(|at| format!("{at}: ")).unwrap_or_default();
                 let message = || match reason {
                     DeliveryError::Rejected(ErrorCode::MessageTooLarge) => {
@@ -533,7 +532,7 @@ impl ProduceArgs {
                 stats.first_failure.get_or_insert_with(|| (message(), reason.code()));
                 if self.output == OutputFormat::Json {
                     output::print_json(
-                        &json!({"record": delivery.record, "partition": partition, "error": reason.to_string()}),
+                        &json!({"record": delivery.record, "partition": partition, "error": reason.to_string(), "may_be_written": delivery.may_be_written}),
                     )?;
                 }
             }
@@ -563,9 +562,12 @@ impl ProduceArgs {
             "{} of {} records written to {} ({size}) in {seconds:.1} s",
             stats.written, stats.sent, self.topic
         ));
+        if self.records.acks == Acks::None && stats.written > 0 {
+            output::print_notice("With --acks 0 that means sent: no broker confirms that it has them");
+        }
         if stats.unconfirmed > 0 {
             output::print_notice(&format!(
-                "{} more were sent and not acknowledged in time: they may be there, too",
+                "{} more were sent and not acknowledged: they may be there, too",
                 stats.unconfirmed
             ));
         }

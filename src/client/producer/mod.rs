@@ -101,13 +101,14 @@ pub struct DeliveryReport {
     pub crc: Option<u32>,
     /// Its offset (−1 with acks=0), or why it may not be written.
     pub outcome: Result<i64, DeliveryError>,
+    /// Whether it may be in the log despite an error: an attempt got no response, or an error that can follow the append.
+    pub may_be_written: bool,
 }
 
 /// Why a record may not be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeliveryError {
-    /// There was no acknowledgement in time; with the last error of the partition's leader, if there was one. The
-    /// record may have been written.
+    /// There was no acknowledgement in time; with the last error of the partition's leader, if there was one.
     TimedOut(Option<ErrorCode>),
     /// The topic has no such partition: its name, the partition, and how many there are.
     NoSuchPartition(String, i32, i32),
@@ -149,6 +150,8 @@ struct SealedBatch {
     batch: Batch,
     deadline_ms: u64,
     retry_count: u32,
+    /// See [`DeliveryReport::may_be_written`].
+    may_be_written: bool,
 }
 
 /// A partition's records, in order.
@@ -308,6 +311,7 @@ impl Producer {
             partition,
             crc: None,
             outcome: Err(DeliveryError::Rejected(error)),
+            may_be_written: false,
         };
         self.deliveries.extend(self.unrouted.drain(..).map(|(record, ..)| refused(record, None)));
         for (partition, queue) in &mut self.queues {
@@ -355,7 +359,13 @@ impl Producer {
             let key = TopicPartition::new(&record.topic, partition);
             if partition >= count || partition < 0 {
                 let outcome = Err(DeliveryError::NoSuchPartition(record.topic, partition, count));
-                self.deliveries.push(DeliveryReport { record: number, partition: Some(key), crc: None, outcome });
+                self.deliveries.push(DeliveryReport {
+                    record: number,
+                    partition: Some(key),
+                    crc: None,
+                    outcome,
+                    may_be_written: false,
+                });
                 continue;
             }
             self.queues.entry(key).or_default().open.push_back((number, record, deadline_ms));
@@ -366,10 +376,12 @@ impl Producer {
     fn expire_records(&mut self, now_ms: u64) {
         let deliveries = &mut self.deliveries;
         let mut give_up =
-            |number: u64, partition: Option<&TopicPartition>, crc: Option<u32>, error: Option<ErrorCode>| {
+            |number: u64, partition: Option<&TopicPartition>, batch: Option<&SealedBatch>, error: Option<ErrorCode>| {
+                let crc = batch.map(|sealed| sealed.batch.header.crc);
+                let may_be_written = batch.is_some_and(|sealed| sealed.may_be_written);
                 let partition = partition.cloned();
                 let outcome = Err(DeliveryError::TimedOut(error));
-                deliveries.push(DeliveryReport { record: number, partition, crc, outcome });
+                deliveries.push(DeliveryReport { record: number, partition, crc, outcome, may_be_written });
             };
         self.unrouted.retain(|(number, _, deadline_ms)| {
             let keep = now_ms < *deadline_ms;
@@ -382,9 +394,8 @@ impl Producer {
         for (partition, queue) in &mut self.queues {
             if !queue.in_flight && queue.sealed.as_ref().is_some_and(|sealed| now_ms >= sealed.deadline_ms) {
                 let sealed = queue.sealed.take().expect("just seen");
-                let crc = Some(sealed.batch.header.crc);
                 let error = queue.last_error.take();
-                sealed.records.iter().for_each(|number| give_up(*number, Some(partition), crc, error));
+                sealed.records.iter().for_each(|number| give_up(*number, Some(partition), Some(&sealed), error));
                 is_sequence_open |= queue.producer == self.producer;
             }
             while queue.open.front().is_some_and(|(_, _, deadline_ms)| now_ms >= *deadline_ms) {
@@ -498,7 +509,13 @@ impl Producer {
             match builder.build() {
                 Ok(batch) => {
                     queue.next_sequence = queue.next_sequence.checked_add(count).unwrap_or(0);
-                    queue.sealed = Some(SealedBatch { records, batch, deadline_ms: last_deadline_ms, retry_count: 0 });
+                    queue.sealed = Some(SealedBatch {
+                        records,
+                        batch,
+                        deadline_ms: last_deadline_ms,
+                        retry_count: 0,
+                        may_be_written: false,
+                    });
                 }
                 Err(error) => {
                     self.fail_records(partition, &records, &error);
@@ -518,7 +535,13 @@ impl Producer {
         for record in records {
             let record = *record;
             let partition = Some(partition.clone());
-            self.deliveries.push(DeliveryReport { record, partition, crc: None, outcome: outcome.clone() });
+            self.deliveries.push(DeliveryReport {
+                record,
+                partition,
+                crc: None,
+                outcome: outcome.clone(),
+                may_be_written: false,
+            });
         }
     }
 
@@ -530,15 +553,29 @@ impl Producer {
         let Some(sealed) = queue.sealed.take() else { return };
         let is_current = queue.producer == self.producer;
         let crc = Some(sealed.batch.header.crc);
+        let may_be_written = sealed.may_be_written && outcome.is_err();
         for (index, record) in (0_i64..).zip(sealed.records) {
             let outcome =
                 outcome.map(|base| if base < 0 { base } else { base + index }).map_err(DeliveryError::Rejected);
-            self.deliveries.push(DeliveryReport { record, partition: Some(partition.clone()), crc, outcome });
+            self.deliveries.push(DeliveryReport {
+                record,
+                partition: Some(partition.clone()),
+                crc,
+                outcome,
+                may_be_written,
+            });
         }
         match outcome {
             Err(ErrorCode::InvalidProducerEpoch) if is_current => self.producer = None,
             Err(_) if is_current => self.bump_epoch(),
             _ => {}
+        }
+    }
+
+    /// Notes that the last attempt of a partition's batch may have reached the log.
+    fn mark_possibly_written(&mut self, partition: &TopicPartition) {
+        if let Some(sealed) = self.queues.get_mut(partition).and_then(|queue| queue.sealed.as_mut()) {
+            sealed.may_be_written = true;
         }
     }
 
@@ -571,6 +608,9 @@ impl Producer {
                 let name = self.metadata.topic_name_by_id(topic.topic_id).unwrap_or(&topic.name.0);
                 let partition = TopicPartition::new(name, part.index);
                 let error = ErrorCode::from_code(part.error_code);
+                if can_follow_append(error) {
+                    self.mark_possibly_written(&partition);
+                }
                 match error {
                     ErrorCode::None | ErrorCode::DuplicateSequenceNumber => {
                         self.complete_batch(&partition, Ok(part.base_offset))
@@ -606,6 +646,7 @@ impl Producer {
         // Partitions that are missing in the response are retried.
         for partition in partitions {
             if self.queues.get(partition).is_some_and(|queue| queue.in_flight) {
+                self.mark_possibly_written(partition);
                 self.schedule_retry(now_ms, partition, true);
             }
         }
@@ -699,7 +740,11 @@ impl Client for Producer {
                         self.throttled.on_response(now_ms, leader, &response);
                         self.on_produce_response(now_ms, &partitions, &response);
                     }
-                    ClientRequestResult::Failed(_) => {
+                    ClientRequestResult::Failed(error) => {
+                        // Every other kind of error comes before the request is sent.
+                        if error.kind == crate::ClientRequestErrorKind::Connection {
+                            partitions.iter().for_each(|partition| self.mark_possibly_written(partition));
+                        }
                         self.needs_metadata = true;
                         partitions.iter().for_each(|partition| self.schedule_retry(now_ms, partition, true));
                     }
@@ -725,6 +770,19 @@ fn is_fatal_init_error(error: ErrorCode) -> bool {
             | ErrorCode::TransactionalIdAuthorizationFailed
             | ErrorCode::UnsupportedVersion
             | ErrorCode::InvalidRequest
+    )
+}
+
+/// Whether a leader can return this error for a batch that it has appended.
+fn can_follow_append(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::NotEnoughReplicasAfterAppend
+            | ErrorCode::RequestTimedOut
+            | ErrorCode::NotLeaderOrFollower
+            | ErrorCode::NetworkException
+            | ErrorCode::KafkaStorageError
+            | ErrorCode::UnknownServerError
     )
 }
 

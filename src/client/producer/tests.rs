@@ -67,6 +67,35 @@ fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
 }
 
 #[test]
+fn a_failed_record_may_be_written_only_if_an_attempt_can_have_reached_the_log() {
+    use ErrorCode::{NotEnoughReplicas, NotEnoughReplicasAfterAppend, TopicAuthorizationFailed};
+    let refusal = |error: ErrorCode| {
+        let partition = PartitionProduceResponse::default().with_error_code(error.code());
+        let topic =
+            TopicProduceResponse::default().with_name(to_topic_name("t")).with_partition_responses(vec![partition]);
+        ClientRequestResult::Response(Box::new(Response::Produce(
+            ProduceResponse::default().with_responses(vec![topic]),
+        )))
+    };
+    let no_response = || ClientRequestResult::Failed(ClientRequestError::connection_failed("no answer in time"));
+
+    for (first, second, expected) in [
+        (refusal(NotEnoughReplicas), refusal(NotEnoughReplicas), false),
+        (refusal(NotEnoughReplicasAfterAppend), refusal(NotEnoughReplicas), true),
+        (no_response(), refusal(NotEnoughReplicas), true),
+        (no_response(), refusal(TopicAuthorizationFailed), true),
+    ] {
+        let (mut producer, call) = ready_producer(ProducerOptions { delivery_timeout_ms: 5_000, ..Default::default() });
+        producer.on_result(0, call.id, first);
+        let retry = producer.poll(2_000).requests.into_iter().find(|call| matches!(call.request, Request::Produce(_)));
+        producer.on_result(2_000, retry.expect("a retry").id, second);
+        producer.poll(5_000);
+        let report = producer.take_delivery_reports().pop().expect("a report");
+        assert_eq!((report.outcome.is_err(), report.may_be_written), (true, expected), "{report:?}");
+    }
+}
+
+#[test]
 fn a_batch_that_is_too_large_is_split() {
     let (mut producer, call) = ready_producer(ProducerOptions::default());
     let response_with = |error: ErrorCode| {
