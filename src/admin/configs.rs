@@ -4,10 +4,14 @@
 //!
 //! Not here: the settings and their valid values, which the brokers know.
 
-use super::{AdminError, Transport, check_error, format_counted_noun, send_request, str_bytes};
+use super::{AdminError, Transport, check_error, format_counted_noun, send_request, str_bytes, with_retries};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
+use kafkarium_base::config_def::ConfigScope;
+use kafkarium_base::config_table::find_config_def;
+use kafkarium_base::spelling::nearest_name;
 use kafkarium_client::DestinationBroker;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{ConfigResourceArg, Reply};
@@ -23,8 +27,12 @@ const SET: i8 = 0;
 const DELETE: i8 = 1;
 /// Kafka's `DescribeConfigsResponse.ConfigSource.DEFAULT_CONFIG`.
 const DEFAULT_CONFIG: i8 = 5;
-/// Its `DYNAMIC_TOPIC_CONFIG`.
+/// The sources of the values that a resource has itself.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+const DYNAMIC_BROKER_CONFIG: i8 = 2;
+const DYNAMIC_DEFAULT_BROKER_CONFIG: i8 = 3;
+const DYNAMIC_CLIENT_METRICS_CONFIG: i8 = 7;
+const DYNAMIC_GROUP_CONFIG: i8 = 8;
 
 fn resolve_config_resource(entity: &ConfigResourceArg) -> (i8, String, DestinationBroker) {
     match entity {
@@ -43,23 +51,23 @@ fn resolve_config_resource(entity: &ConfigResourceArg) -> (i8, String, Destinati
 /// Where a value comes from, in words (Kafka's `ConfigSource`).
 fn config_source_name(code: i8) -> &'static str {
     match code {
-        1 => "topic",
-        2 => "broker",
-        3 => "brokers",
+        DYNAMIC_TOPIC_CONFIG => "topic",
+        DYNAMIC_BROKER_CONFIG => "broker",
+        DYNAMIC_DEFAULT_BROKER_CONFIG => "brokers",
         4 => "start-up",
         DEFAULT_CONFIG => "default",
         6 => "logger",
-        7 => "subscription",
-        8 => "group",
+        DYNAMIC_CLIENT_METRICS_CONFIG => "subscription",
+        DYNAMIC_GROUP_CONFIG => "group",
         _ => "unknown",
     }
 }
 
-pub(super) fn describe(
+/// All settings of a resource, with the values that apply to it.
+fn fetch_settings(
     entity: &ConfigResourceArg,
-    all: bool,
     transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
+) -> Result<Vec<DescribeConfigsResourceResult>, AdminError> {
     let (kind, name, to) = resolve_config_resource(entity);
     let resource = DescribeConfigsResource::default()
         .with_resource_type(kind)
@@ -67,32 +75,45 @@ pub(super) fn describe(
         .with_configuration_keys(None);
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
     let response = send_request!(transport, to, DescribeConfigs, request)?;
+
+    let mut settings = Vec::new();
+    for result in response.results {
+        check_error(&entity.to_string(), result.error_code, result.error_message.as_ref())?;
+        settings.extend(result.configs);
+    }
+    Ok(settings)
+}
+
+pub(super) fn describe(
+    entity: &ConfigResourceArg,
+    all: bool,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let mut configs = fetch_settings(entity, transport)?;
+    configs.retain(|config| all || config.config_source != DEFAULT_CONFIG);
+    configs.sort_by(|a, b| a.name.cmp(&b.name));
+
     let mut lines = Vec::new();
     let mut data = Vec::new();
-    for result in &response.results {
-        check_error(&entity.to_string(), result.error_code, result.error_message.as_ref())?;
-        let mut configs: Vec<_> =
-            result.configs.iter().filter(|config| all || config.config_source != DEFAULT_CONFIG).collect();
-        configs.sort_by(|a, b| a.name.cmp(&b.name));
-        for config in configs {
-            // A cluster may report secrets: they stay hidden.
-            let value = config.value.as_ref().filter(|_| !config.is_sensitive).map(|value| value.to_string());
-            let shown = match &value {
-                _ if config.is_sensitive => "(hidden)",
-                Some(value) => value,
-                None => "(none)",
-            };
-            let fixed = if config.read_only { ", fixed" } else { "" };
-            lines.push(format!("{} = {shown} ({}{fixed})", config.name, config_source_name(config.config_source)));
-            data.push(json!({
-                "name": config.name.to_string(),
-                "value": value,
-                "source": config_source_name(config.config_source),
-                "read_only": config.read_only,
-                "sensitive": config.is_sensitive,
-            }));
-        }
+    for config in configs {
+        // A cluster may report secrets: they stay hidden.
+        let value = config.value.as_ref().filter(|_| !config.is_sensitive).map(|value| value.to_string());
+        let shown = match &value {
+            _ if config.is_sensitive => "(hidden)",
+            Some(value) => value,
+            None => "(none)",
+        };
+        let fixed = if config.read_only { ", fixed" } else { "" };
+        lines.push(format!("{} = {shown} ({}{fixed})", config.name, config_source_name(config.config_source)));
+        data.push(json!({
+            "name": config.name.to_string(),
+            "value": value,
+            "source": config_source_name(config.config_source),
+            "read_only": config.read_only,
+            "sensitive": config.is_sensitive,
+        }));
     }
+
     if lines.is_empty() {
         lines.push(format!("{entity}: nothing but defaults (--all shows them)"));
     }
@@ -129,10 +150,109 @@ pub(super) fn alter(
     deleted: &[String],
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    alter_entity(entity, changed, deleted, transport)?;
-    let what = format_counted_noun(changed.len() + deleted.len(), "setting");
-    let data = json!({"set": changed.len(), "deleted": deleted.len()});
-    Ok(Reply::success_with_data(format!("{entity}: {what} changed."), data))
+    let outcome = alter_and_compare(entity, changed, deleted, transport)?;
+    let data = json!({"set": changed.len(), "deleted": deleted.len(), "changed": outcome.changed_count});
+    Ok(Reply::success_with_data(format!("{entity}: {}.", outcome.text), data))
+}
+
+/// What a change of settings has done.
+pub(super) struct AlterOutcome {
+    /// `None`: the earlier values are unknown.
+    pub changed_count: Option<usize>,
+    /// `1 setting changed`, and why the others did not.
+    pub text: String,
+}
+
+/// Changes settings, with retries, and compares them with their earlier values.
+///
+/// # Errors
+/// If the cluster refuses the change, or a deleted name is no setting. Brokers accept such a deletion, which would hide a typo.
+pub(super) fn alter_and_compare(
+    entity: &ConfigResourceArg,
+    set: &[KeyValueArg],
+    deleted: &[String],
+    transport: &mut dyn Transport,
+) -> Result<AlterOutcome, AdminError> {
+    // Before the retries, because an attempt without a response may have changed them. A user may lack the right to read them.
+    let before = if transport.reports_changes() { fetch_settings(entity, transport).ok() } else { None };
+    let before = before.map(|settings| EarlierSettings::new(entity, settings));
+    if let Some(reason) = before.as_ref().and_then(|before| deleted.iter().find_map(|key| before.refuse_unknown(key))) {
+        return Err(AdminError::new(format!("{entity} has {reason}")));
+    }
+
+    // Also if nothing seems to change: the broker that has answered may lag behind the controller.
+    with_retries(transport, |transport| alter_entity(entity, set, deleted, transport))?;
+
+    let requested_count = set.len() + deleted.len();
+    let Some(before) = before else {
+        let text =
+            format!("{} applied; the earlier values are unknown", format_counted_noun(requested_count, "setting"));
+        return Ok(AlterOutcome { changed_count: None, text });
+    };
+    let same = set.iter().filter(|setting| before.has_value(setting));
+    let absent = deleted.iter().filter(|key| before.find_own(key).is_none());
+    let unchanged: Vec<String> = same
+        .map(|setting| format!("{} had this value", setting.key))
+        .chain(absent.map(|key| format!("{key} was not set")))
+        .collect();
+
+    let changed_count = requested_count - unchanged.len();
+    let mut text = match changed_count {
+        0 => "no change".to_owned(),
+        count => format!("{} changed", format_counted_noun(count, "setting")),
+    };
+    if !unchanged.is_empty() {
+        text.push_str(&format!(" ({})", unchanged.join(", ")));
+    }
+    Ok(AlterOutcome { changed_count: Some(changed_count), text })
+}
+
+/// The settings of a resource before a change.
+struct EarlierSettings {
+    settings: Vec<DescribeConfigsResourceResult>,
+    scope: ConfigScope,
+    /// The source of the values that a change of this resource sets and deletes.
+    own_source: i8,
+}
+
+impl EarlierSettings {
+    fn new(entity: &ConfigResourceArg, settings: Vec<DescribeConfigsResourceResult>) -> EarlierSettings {
+        let (scope, own_source) = match entity {
+            ConfigResourceArg::Topic(_) => (ConfigScope::Topic, DYNAMIC_TOPIC_CONFIG),
+            ConfigResourceArg::Group(_) => (ConfigScope::Group, DYNAMIC_GROUP_CONFIG),
+            ConfigResourceArg::ClientMetrics(_) => (ConfigScope::ClientMetrics, DYNAMIC_CLIENT_METRICS_CONFIG),
+            ConfigResourceArg::Broker(_) => (ConfigScope::Broker, DYNAMIC_BROKER_CONFIG),
+            ConfigResourceArg::Brokers => (ConfigScope::Broker, DYNAMIC_DEFAULT_BROKER_CONFIG),
+        };
+        EarlierSettings { settings, scope, own_source }
+    }
+
+    fn find_own(&self, key: &str) -> Option<&DescribeConfigsResourceResult> {
+        self.settings.iter().find(|own| own.name.as_str() == key && own.config_source == self.own_source)
+    }
+
+    /// Whether the resource itself had this value. A secret counts as changed, because it cannot be read.
+    fn has_value(&self, setting: &KeyValueArg) -> bool {
+        let value = self.find_own(&setting.key).filter(|own| !own.is_sensitive).and_then(|own| own.value.as_ref());
+        value.is_some_and(|value| is_same_value(value, &setting.value))
+    }
+
+    /// `no setting NAME`, with the nearest name, if neither the cluster nor this program knows it.
+    fn refuse_unknown(&self, key: &str) -> Option<String> {
+        let names = || self.settings.iter().map(|setting| setting.name.as_str());
+        // The default of all brokers lists only the settings that are set.
+        let is_known = names().any(|name| name == key) || find_config_def(self.scope, key).is_some();
+        if is_known || key.starts_with("listener.name.") {
+            return None;
+        }
+        let hint = nearest_name(key, names()).map(|name| format!(": did you mean {name}?")).unwrap_or_default();
+        Some(format!("no setting {key}{hint}"))
+    }
+}
+
+/// Whether two values are equal but for blanks around them and around the items of a list.
+pub(super) fn is_same_value(one: &str, other: &str) -> bool {
+    one.split(',').map(str::trim).eq(other.split(',').map(str::trim))
 }
 
 /// An entity, the settings to set, and those to reset to their defaults.

@@ -20,8 +20,11 @@ pub mod runner;
 #[cfg(test)]
 mod tests;
 pub mod topic_copy;
+mod topic_difference;
 mod topics;
 mod transactions;
+
+pub use topic_difference::TopicDifference;
 
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;
@@ -79,6 +82,11 @@ pub trait Transport {
         true
     }
 
+    /// Whether a person reads the replies, so that a command first reads the settings that it changes.
+    fn reports_changes(&self) -> bool {
+        true
+    }
+
     /// The wall time at the cluster, in milliseconds since 1970. `None`: this transport has no clock.
     fn wall_ms(&self) -> Option<i64> {
         None
@@ -96,13 +104,11 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         return Some(reply);
     }
     let outcome = match command {
-        Command::Topic(command) => with_retries(transport, |transport| run_topic_command(command, transport)),
+        Command::Topic(command) => run_topic_command(command, transport),
         Command::Config(ConfigCommand::Describe { entity, all }) => {
             with_retries(transport, |transport| configs::describe(entity, *all, transport))
         }
-        Command::Config(ConfigCommand::Alter { entity, set, delete }) => {
-            with_retries(transport, |transport| configs::alter(entity, set, delete, transport))
-        }
+        Command::Config(ConfigCommand::Alter { entity, set, delete }) => configs::alter(entity, set, delete, transport),
         Command::Reassign(ReassignCommand::List) => with_retries(transport, reassignment::list_ongoing_reassignments),
         Command::Elect(ElectCommand::Align) => {
             return Some(Reply::unavailable(
@@ -134,15 +140,30 @@ pub fn find_topic_difference(
     create: &TopicCommand,
     transport: &mut dyn Transport,
 ) -> Result<Option<String>, AdminError> {
-    with_retries(transport, |transport| topics::find_difference(create, transport))
+    let differences = find_topic_differences(create, transport)?;
+    Ok(differences.iter().find(|one| !matches!(one, TopicDifference::FurtherSetting(_))).map(ToString::to_string))
+}
+
+/// All differences of an existing topic from a `topic create`, also the settings that the command does not name.
+///
+/// # Errors
+/// If there is no such topic, or it cannot be described.
+pub fn find_topic_differences(
+    create: &TopicCommand,
+    transport: &mut dyn Transport,
+) -> Result<Vec<TopicDifference>, AdminError> {
+    with_retries(transport, |transport| topics::find_differences(create, transport))
 }
 
 fn run_topic_command(command: &TopicCommand, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     match command {
-        TopicCommand::List { internal } => topics::list(*internal, transport),
-        TopicCommand::Describe { name } => topics::describe(name, transport),
+        TopicCommand::List { internal } => with_retries(transport, |transport| topics::list(*internal, transport)),
+        TopicCommand::Describe { name } => with_retries(transport, |transport| topics::describe(name, transport)),
         TopicCommand::Create { name, partitions, replicas, assignment, config, if_not_exists } => {
-            match topics::create(name, *partitions, *replicas, assignment.as_ref(), config, transport) {
+            let created = with_retries(transport, |transport| {
+                topics::create(name, *partitions, *replicas, assignment.as_ref(), config, transport)
+            });
+            match created {
                 Err(error) if *if_not_exists && error.code == Some(ErrorCode::TopicAlreadyExists) => {
                     Ok(Reply::success_with_data(
                         format!("{name} exists already, and stays as it is."),
@@ -154,8 +175,10 @@ fn run_topic_command(command: &TopicCommand, transport: &mut dyn Transport) -> R
         }
         TopicCommand::Alter { name, partitions, config } => topics::alter(name, *partitions, config, transport),
         TopicCommand::Replicate { .. } => Err(AdminError::new("replicas are moved, not set")),
-        TopicCommand::Delete { name } => topics::delete(name, transport),
-        TopicCommand::DeleteRecords { partition, before } => partitions::delete_records(partition, *before, transport),
+        TopicCommand::Delete { name } => with_retries(transport, |transport| topics::delete(name, transport)),
+        TopicCommand::DeleteRecords { partition, before } => {
+            with_retries(transport, |transport| partitions::delete_records(partition, *before, transport))
+        }
     }
 }
 

@@ -57,6 +57,10 @@ impl Transport for AdminReplayTransport<'_> {
         }
         has_waited
     }
+
+    fn reports_changes(&self) -> bool {
+        false
+    }
 }
 
 /// Work that only sends requests and can be repeated: the same responses lead to the same requests.

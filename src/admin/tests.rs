@@ -186,6 +186,37 @@ fn settings_of_a_broker_are_requested_from_that_broker() {
 }
 
 #[test]
+fn a_change_of_settings_counts_only_those_that_had_another_value() {
+    let config = |name: &str, source| {
+        let config = DescribeConfigsResourceResult::default().with_name(str_bytes(name));
+        config.with_value(Some(str_bytes("1"))).with_config_source(source)
+    };
+    let alter = |line: &str, error: ErrorCode| {
+        let configs = vec![config("retention.ms", 1), config("segment.ms", 5)];
+        let result = DescribeConfigsResult::default().with_error_code(error.code()).with_configs(configs);
+        let before = Response::DescribeConfigs(DescribeConfigsResponse::default().with_results(vec![result]));
+        run_script(line, vec![before, Response::IncrementalAlterConfigs(IncrementalAlterConfigsResponse::default())]).0
+    };
+    for (line, expected) in [
+        ("config alter topic t --set retention.ms=2,segment.ms=1", "topic t: 2 settings changed."),
+        ("config alter topic t --set retention.ms=1", "topic t: no change (retention.ms had this value)."),
+        (
+            "config alter topic t --delete retention.ms,segment.ms",
+            "topic t: 1 setting changed (segment.ms was not set).",
+        ),
+        ("topic alter t --set retention.ms=1", "t: no change (retention.ms had this value)."),
+    ] {
+        assert_eq!(expect_done(alter(line, ErrorCode::None)).0, expected);
+    }
+
+    let misspelt = expect_failure(alter("config alter topic t --delete retention.mss", ErrorCode::None));
+    assert_eq!(misspelt, "topic t has no setting retention.mss: did you mean retention.ms?");
+    let (text, data) =
+        expect_done(alter("config alter topic t --set retention.ms=1", ErrorCode::TopicAuthorizationFailed));
+    assert!(text.contains("unknown") && data["changed"].is_null(), "{text}");
+}
+
+#[test]
 fn an_election_that_was_not_needed_is_no_error() {
     let part = |id, error: ErrorCode| PartitionResult::default().with_partition_id(id).with_error_code(error.code());
     let results = ReplicaElectionResult::default()

@@ -6,8 +6,8 @@
 //! Not here: settings of topics (`configs`) and records (`partitions`).
 
 use super::{
-    AdminError, RETRY_BACKOFF, TIMEOUT_MS, Transport, check_error, fetch_metadata, format_broker_ids,
-    format_counted_noun, send_request, str_bytes, to_wire_broker_id,
+    AdminError, RETRY_BACKOFF, TIMEOUT_MS, TopicDifference, Transport, check_error, fetch_metadata, format_broker_ids,
+    format_counted_noun, send_request, str_bytes, to_wire_broker_id, with_retries,
 };
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
@@ -240,10 +240,10 @@ pub(super) fn list_offsets(
     found
 }
 
-pub(super) fn find_difference(
+pub(super) fn find_differences(
     create: &TopicCommand,
     transport: &mut dyn Transport,
-) -> Result<Option<String>, AdminError> {
+) -> Result<Vec<TopicDifference>, AdminError> {
     let TopicCommand::Create { name, partitions, replicas, assignment, config, .. } = create else {
         return Err(AdminError::new("the command creates no topic"));
     };
@@ -251,14 +251,29 @@ pub(super) fn find_difference(
     let assigned = assignment.as_ref().map(|assignment| &assignment.0);
     let partitions = partitions.and_then(|count| usize::try_from(count).ok()).or(assigned.map(Vec::len));
     let replicas = replicas.and_then(|count| usize::try_from(count).ok()).or_else(|| assigned?.first().map(Vec::len));
-    let counts = [("partition", topic.partitions.len(), partitions), ("replica", replication_factor(&topic), replicas)];
-    for (noun, count, wanted) in counts {
-        if let Some(wanted) = wanted.filter(|wanted| *wanted != count) {
-            return Ok(Some(format!("{}, not {wanted}", format_counted_noun(count, noun))));
+
+    let mut differences = Vec::new();
+    let found = topic.partitions.len();
+    differences.extend(
+        partitions.filter(|wanted| *wanted != found).map(|wanted| TopicDifference::Partitions { found, wanted }),
+    );
+    let found = replication_factor(&topic);
+    differences
+        .extend(replicas.filter(|wanted| *wanted != found).map(|wanted| TopicDifference::Replicas { found, wanted }));
+
+    let mut overrides = super::configs::fetch_topic_overrides(name, transport)?;
+    for wanted in config {
+        let found = overrides.iter().find(|own| own.key == wanted.key).map(|own| own.value.clone());
+        if !found.as_ref().is_some_and(|found| super::configs::is_same_value(found, &wanted.value)) {
+            differences.push(TopicDifference::Setting { found, wanted: wanted.clone() });
         }
     }
-    let overrides = super::configs::fetch_topic_overrides(name, transport)?;
-    Ok(config.iter().find(|setting| !overrides.contains(setting)).map(|setting| format!("no setting {setting}")))
+
+    // A reassignment sets the throttles, and removes them at its end.
+    overrides
+        .retain(|own| config.iter().all(|wanted| wanted.key != own.key) && !own.key.ends_with(".throttled.replicas"));
+    differences.extend(overrides.into_iter().map(TopicDifference::FurtherSetting));
+    Ok(differences)
 }
 
 pub(super) fn create(
@@ -352,19 +367,22 @@ pub(super) fn alter(
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     let mut output = Vec::new();
-    if let Some(wanted) = partitions.filter(|_| !config.is_empty()) {
-        // If the partitions are invalid, the settings do not change either.
-        create_partitions(name, wanted, true, transport)?;
-    }
+    let mut data = json!({"name": name, "partitions": partitions, "settings": config.len()});
     if !config.is_empty() {
-        super::configs::alter_entity(&ConfigResourceArg::Topic(name.to_owned()), config, &[], transport)?;
-        output.push(format!("{} changed", format_counted_noun(config.len(), "setting")));
+        if let Some(wanted) = partitions {
+            // If the partitions are invalid, the settings do not change either.
+            with_retries(transport, |transport| create_partitions(name, wanted, true, transport))?;
+        }
+        let outcome =
+            super::configs::alter_and_compare(&ConfigResourceArg::Topic(name.to_owned()), config, &[], transport)?;
+        output.push(outcome.text);
+        data["changed"] = json!(outcome.changed_count);
     }
+
     if let Some(wanted) = partitions {
-        create_partitions(name, wanted, false, transport)?;
+        with_retries(transport, |transport| create_partitions(name, wanted, false, transport))?;
         output.push(format!("{wanted} partitions now"));
     }
-    let data = json!({"name": name, "partitions": partitions, "settings": config.len()});
     Ok(Reply::success_with_data(format!("{name}: {}.", output.join(", ")), data))
 }
 

@@ -4,6 +4,7 @@
 //!
 //! Not here: the format of values (`values.rs`, `broker_selector.rs`, `predicate/`).
 
+use super::setting_lists::to_arguments;
 use super::subcommands::{
     AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions, DiskFaultCommand,
     DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand,
@@ -290,12 +291,12 @@ fn topic_command_line(command: &TopicCommand) -> CommandLine {
                 .optional_flag("--partitions", *partitions)
                 .optional_flag("--replicas", *replicas)
                 .optional_flag("--assignment", assignment.as_ref())
-                .repeated_flag("--config", config)
+                .repeated_flag("--config", &to_arguments(config))
         }
         TopicCommand::Alter { name, partitions, config } => CommandLine::new("topic alter")
             .arg(name)
             .optional_flag("--partitions", *partitions)
-            .repeated_flag("--config", config),
+            .repeated_flag("--config", &to_arguments(config)),
         TopicCommand::Replicate { name, replicas, moving } => {
             CommandLine::new("topic replicate").arg(name).with_words(replicas).with_reassign_flags(moving)
         }
@@ -351,7 +352,7 @@ fn config_command_line(command: &ConfigCommand) -> CommandLine {
         }
         ConfigCommand::Alter { entity, set, delete } => CommandLine::new("config alter")
             .with_words(entity)
-            .repeated_flag("--set", set)
+            .repeated_flag("--set", &to_arguments(set))
             .repeated_flag("--delete", delete),
     }
 }

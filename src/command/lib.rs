@@ -36,6 +36,7 @@ mod records;
 mod reply;
 pub mod retention;
 mod security;
+pub mod setting_lists;
 mod subcommands;
 #[cfg(test)]
 mod tests;

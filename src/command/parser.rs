@@ -63,7 +63,10 @@ pub fn parse_words(words: &[String]) -> Result<Command, CommandParseError> {
     static GRAMMAR: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(build_grammar()));
     let grammar = &mut *GRAMMAR.lock().unwrap_or_else(PoisonError::into_inner);
     let matches = grammar.try_get_matches_from_mut(words).map_err(|error| from_clap_error(error, words, grammar))?;
-    Command::from_arg_matches(&matches).map_err(|error| from_clap_error(error.format(grammar), words, grammar))
+    let mut command =
+        Command::from_arg_matches(&matches).map_err(|error| from_clap_error(error.format(grammar), words, grammar))?;
+    command.split_setting_lists();
+    Ok(command)
 }
 
 /// A line as it may be kept and shown, in a history, a recording or a saved lesson: without a broker's secrets.

@@ -347,7 +347,7 @@ pub enum TopicCommand {
         /// Replica assignment, partition by partition: 1:2:3,2:3:1
         #[arg(long, value_name = "IDS", conflicts_with_all = ["partitions", "replicas"])]
         assignment: Option<ReplicaAssignmentArg>,
-        /// A topic setting; repeat the option for more
+        /// A topic setting; separate several with commas
         #[arg(long = "set", value_name = "KEY=VALUE")]
         config: Vec<KeyValueArg>,
         /// Succeed without a change if the topic exists
@@ -363,7 +363,7 @@ pub enum TopicCommand {
         /// The new number of partitions
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
         partitions: Option<i32>,
-        /// A topic setting; repeat the option for more
+        /// A topic setting; separate several with commas
         #[arg(long = "set", value_name = "KEY=VALUE")]
         config: Vec<KeyValueArg>,
     },
@@ -428,11 +428,11 @@ pub enum ConfigCommand {
         /// Whose.
         #[command(flatten)]
         entity: ConfigResourceArg,
-        /// Set a value; repeat the option for more
+        /// Set a value; separate several with commas
         #[arg(long, value_name = "KEY=VALUE")]
         set: Vec<KeyValueArg>,
-        /// Return to the default; repeat the option for more
-        #[arg(long, value_name = "KEY")]
+        /// Return to the default; separate several with commas
+        #[arg(long, value_name = "KEY", value_delimiter = ',')]
         delete: Vec<String>,
     },
 }

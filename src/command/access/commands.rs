@@ -94,7 +94,7 @@ pub enum QuotaCommand {
         #[command(flatten)]
         whose: QuotaTarget,
         /// producer_byte_rate, consumer_byte_rate (bytes per second), request_percentage, controller_mutation_rate or connection_creation_rate
-        #[arg(required = true, value_name = "KEY=NUMBER", value_parser = parse_quota)]
+        #[arg(required = true, value_name = "KEY=NUMBER", value_parser = parse_quota, value_delimiter = ',')]
         quotas: Vec<KeyValueArg>,
     },
     /// Remove quotas
@@ -102,7 +102,7 @@ pub enum QuotaCommand {
         #[command(flatten)]
         whose: QuotaTarget,
         /// The quota, such as producer_byte_rate
-        #[arg(required = true, value_name = "KEY")]
+        #[arg(required = true, value_name = "KEY", value_delimiter = ',')]
         keys: Vec<String>,
     },
 }
