@@ -40,7 +40,7 @@ pub(crate) struct CtlArgs {
     output: OutputFormat,
     /// What to do.
     #[command(subcommand)]
-    command: Command,
+    pub(super) command: Command,
 }
 
 /// Without the word `ctl`, a command goes to the same cluster as the program's other commands.
@@ -60,9 +60,12 @@ impl CtlArgs {
         let socket = self.socket_path()?;
         let mut client = connect(&socket)?;
         if self.command.deletes_data() {
-            own_clusters::print_cluster(
-                &BrokerPorts::fetch(&socket).map_or(socket.display().to_string(), |ports| ports.servers()),
-            );
+            let cluster = match BrokerPorts::fetch(&socket) {
+                Some(ports) if ports.is_simulated() => format!("simulated, at {}", socket.display()),
+                Some(ports) => ports.servers(),
+                None => socket.display().to_string(),
+            };
+            own_clusters::print_cluster(&cluster);
         }
         let response = with_wait_notice(|| self.describe_wait(&socket), || client.execute(&self.command.to_string()));
         let query = |command: &Command| own_clusters::query(&socket, &command.to_string());

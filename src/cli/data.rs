@@ -1,16 +1,18 @@
 //! `kafkarium data`: prints the path of the data folder, compacts it, or deletes it.
 //!
 //! Invariants: nothing changes while another kafkarium uses the folder. Nothing is deleted without `--yes` or an answer
-//! at a terminal.
+//! at a terminal. With `--compose`, only the data of that project are deleted.
 //!
 //! Not here: the format of the files.
 
 use super::exit::{CliError, CliResult, ExitStatus};
+use super::host::identify_project;
 use super::{input, output};
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
 use kafkarium_config::data_dir::{self, DataDir, DataDirError};
 use kafkarium_config::options::DataDirLocation;
+use kafkarium_config::owners::FolderOwners;
 use kafkarium_config::project_folder::{PROJECTS_FOLDER, ProjectFolder, all_project_folders};
 use kafkarium_storage::{StoreOptions, compact_log_dir, files, used_log_dirs};
 use std::collections::BTreeSet;
@@ -97,12 +99,26 @@ impl DataDirCommandArgs {
             }
             DataDirSubcommand::Reset { yes } => {
                 let locked = folders.lock_all(DataDir::lock_existing)?;
+                locked.iter().try_for_each(|data_dir| self.check_owners(data_dir.folder()))?;
                 delete_all_data(&locked, yes)?;
 
                 // Otherwise the folders of former projects would accumulate.
                 Ok(folders.projects.iter().try_for_each(|folder| files::remove_all(folder))?)
             }
         }
+    }
+
+    /// With `--compose`, fails unless a folder has only the data of that project.
+    fn check_owners(&self, folder: &Path) -> CliResult {
+        let Some(file) = self.compose.first() else { return Ok(()) };
+        // A reset is the way out of a damaged folder. Its owners then count as not recorded.
+        let owners = FolderOwners::read(folder).unwrap_or_default();
+        let Some(others) = owners.describe_others(&identify_project(file, None)?, folder) else { return Ok(()) };
+
+        let folder = folder.display();
+        Err(CliError::usage(format!(
+            "{folder} has the data of {others}, so nothing is deleted: `kafkarium data reset --data {folder}` without --compose deletes all of it"
+        )))
     }
 
     fn select_folders(&self) -> Result<SelectedFolders, CliError> {
@@ -124,20 +140,24 @@ impl DataDirCommandArgs {
                 }
                 Ok(SelectedFolders { main, projects })
             }
-            ProjectFolder::Shared(folder, _) if matches!(self.verb, DataDirSubcommand::Reset { .. }) => {
+            ProjectFolder::Shared(folder) if matches!(self.verb, DataDirSubcommand::Reset { .. }) => {
                 Err(CliError::usage(format!(
                     "all compose projects share {}, which an earlier version wrote: `kafkarium data reset` without --compose deletes the data of all",
                     folder.display()
                 )))
             }
-            ProjectFolder::Shared(folder, _) => Ok(SelectedFolders::only(folder)),
+            ProjectFolder::Shared(folder) => Ok(SelectedFolders::only(folder)),
         }
     }
 }
 
 /// Empties the folders. Unless `is_confirmed`, it asks first.
 fn delete_all_data(data_dirs: &[DataDir], is_confirmed: bool) -> CliResult {
-    let describe = |one: &DataDir| format!("{} ({})", one.folder().display(), ByteSize(total_used_bytes(one.folder())));
+    let describe = |one: &DataDir| {
+        let projects = FolderOwners::read(one.folder()).ok().and_then(|owners| owners.describe_projects());
+        let projects = projects.map(|projects| format!(", of {projects}")).unwrap_or_default();
+        format!("{} ({}{projects})", one.folder().display(), ByteSize(total_used_bytes(one.folder())))
+    };
     let what = format!("everything in {}", data_dirs.iter().map(describe).collect::<Vec<_>>().join("\n  and "));
 
     if !is_confirmed {

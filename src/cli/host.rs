@@ -12,19 +12,25 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use kafkarium_base::config::{DEDICATED_CONTROLLERS_MAX, Timing};
 use kafkarium_command::racks::Racks;
+use kafkarium_command::setting_lists::split_setting_lists;
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_compose::{ComposeCluster, ComposeError, ComposeRequest};
 use kafkarium_config::options::{
     ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions, TOLERANT_TIMEOUTS_MS,
 };
+use kafkarium_config::owners::ComposeProject;
 use kafkarium_config::project_folder::ProjectFolder;
 use kafkarium_config::server_config::{self, BrokerSettings, ContainerFiles};
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Follows the settings of a compose file that cannot work.
 const COMPOSE_REMEDY: &str = "\n--set VARIABLE=VALUE changes a variable of the brokers, and --set VARIABLE= removes it";
+
+/// The variables that describe the user's own cluster.
+const OWN_CLUSTER_VARIABLES: [&str; 3] = ["KAFKARIUM_DATA", "KAFKARIUM_INIT", "KAFKARIUM_TIMING"];
 
 /// `--timing`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -63,7 +69,7 @@ pub(crate) enum DurabilityArg {
 /// What a cluster is hosted with.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct LiveClusterArgs {
-    /// Number of brokers, 1 to 9 [default: 3, or the number of nodes in Kafka's settings]
+    /// Number of brokers, 1 to 9 [default: the nodes in Kafka's settings, those of the data folder, or 3]
     #[arg(long, value_name = "N", help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=9))]
     pub brokers: Option<u8>,
@@ -90,12 +96,13 @@ pub(crate) struct LiveClusterArgs {
     /// Speed of the cluster's clock: 0.1 to 1, for a simulated cluster 0.01 to 1000
     #[arg(long, value_name = "SPEED", default_value = "1", help_heading = "Cluster")]
     pub speed: SpeedFactor,
-    /// A broker setting, with Kafka's name; repeat the option for more
+    /// A broker setting, with Kafka's name; separate several with commas
     #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Cluster")]
     pub settings: Vec<KeyValueArg>,
-    /// Read the broker settings of a server.properties; variables and --set override them
+    /// Read the broker settings of a server.properties; variables and --set override them. Repeat the option for the
+    /// file of each node
     #[arg(long, value_name = "FILE", help_heading = "Cluster")]
-    pub config: Option<PathBuf>,
+    pub config: Vec<PathBuf>,
     /// Start the brokers, schema registry and topics of a Docker Compose file, without Docker; repeat the option to merge
     /// files. --set also takes a variable of the brokers
     #[arg(long, value_name = "FILE", help_heading = "Cluster")]
@@ -191,34 +198,67 @@ fn process_variables() -> BTreeMap<String, String> {
     std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok())).collect()
 }
 
+/// Removes the variables that do not apply to a command line from the grammar, because clap would refuse them like options. An
+/// empty one counts as not set, and a simulated cluster or an incident has no use for those that describe the user's own cluster.
+pub(super) fn without_unused_variables(grammar: clap::Command, args: &[OsString]) -> clap::Command {
+    let has_option = |name: &str| args.iter().any(|arg| arg.to_string_lossy().split('=').next() == Some(name));
+    let has_own_cluster = has_option("--sim") || has_option("--incident");
+    let is_unused = |variable: &std::ffi::OsStr| {
+        has_own_cluster && OWN_CLUSTER_VARIABLES.iter().any(|name| variable == *name)
+            || std::env::var_os(variable).is_some_and(|value| value.is_empty())
+    };
+    let clear = |option: clap::Arg| if option.get_env().is_some_and(is_unused) { option.env(None) } else { option };
+    grammar.mut_subcommands(|command| command.mut_args(clear))
+}
+
+/// The project of a compose file or of its folder, as a data folder records it.
+pub(super) fn identify_project(path: &Path, service: Option<String>) -> std::io::Result<ComposeProject> {
+    let text = kafkarium_compose::read_project_text(path);
+    Ok(ComposeProject::new(&kafkarium_compose::project_file(path)?, service, text.as_deref()))
+}
+
+/// Whether `--set` names a variable of a compose file's brokers, and not a setting.
+fn is_variable(setting: &KeyValueArg) -> bool {
+    setting.key.starts_with(|first: char| first.is_ascii_uppercase())
+}
+
 impl LiveClusterArgs {
     /// The number of brokers without an option or a setting.
     pub(crate) const DEFAULT_BROKERS: u8 = 3;
 
     /// The settings of `--config` and `--from-env`.
-    fn import_settings(&self, variables: &BTreeMap<String, String>) -> Result<BrokerSettings, CliError> {
-        let mut settings = BrokerSettings::default();
+    fn import_settings(
+        &self,
+        variables: &BTreeMap<String, String>,
+        options: &mut ClusterOptions,
+    ) -> Result<BrokerSettings, CliError> {
         let files = ContainerFiles::default();
-        if let Some(path) = self.config.clone().or_else(|| files.mounted_properties().filter(|_| self.from_env)) {
-            // A missing file has an exit code of its own.
-            input::open(&path)?;
-            settings.add_file(&path).map_err(CliError::usage)?;
+        let mut paths = self.config.clone();
+        if paths.is_empty() && self.from_env {
+            paths.extend(files.mounted_properties());
         }
-        if self.from_env {
-            settings.add_variables(variables, &files);
-        }
-        Ok(settings)
+        // A missing file has an exit code of its own.
+        paths.iter().try_for_each(|path| input::open(path).map(drop))?;
+
+        let add_variables = |settings: &mut BrokerSettings| {
+            if self.from_env {
+                settings.add_variables(variables, &files);
+            }
+        };
+        server_config::read_config_files(&paths, add_variables, options).map_err(CliError::usage)
     }
 
-    /// The settings of `--compose`, and the project's folder unless an option names another. What else the file has goes into the options.
+    /// The settings of `--compose`. What else the file has goes into the options, with the project's folder unless they name another.
     fn import_compose(
         &self,
         environment: BTreeMap<String, String>,
         options: &mut ClusterOptions,
-    ) -> Result<(BrokerSettings, Option<ProjectFolder>), CliError> {
-        let is_variable = |setting: &mut KeyValueArg| setting.key.starts_with(|first: char| first.is_ascii_uppercase());
-        let overrides =
-            options.settings.extract_if(.., is_variable).map(|setting| (setting.key, setting.value)).collect();
+    ) -> Result<BrokerSettings, CliError> {
+        let overrides = options
+            .settings
+            .extract_if(.., |setting| is_variable(setting))
+            .map(|setting| (setting.key, setting.value))
+            .collect();
         let request =
             ComposeRequest { paths: &self.compose, service: self.compose_service.as_deref(), environment, overrides };
         let cluster = kafkarium_compose::read_cluster(&request).map_err(|error| match &error {
@@ -232,55 +272,42 @@ impl LiveClusterArgs {
         options.registry = registry;
         options.notices = taken;
         options.warnings = left_out;
-        if options.data_location != DataDirLocation::Default {
-            return Ok((settings, None));
-        }
-        let file = kafkarium_compose::project_file(&self.compose[0])?;
-        Ok((settings, Some(ProjectFolder::locate(&file, other_service.as_deref())?)))
-    }
 
-    fn use_project_folder(&self, folder: ProjectFolder, options: &mut ClusterOptions) {
-        match folder {
-            ProjectFolder::Own(folder) => {
+        if options.data_location == DataDirLocation::Default {
+            let file = kafkarium_compose::project_file(&self.compose[0])?;
+            if let ProjectFolder::Own(folder) = ProjectFolder::locate(&file, other_service.as_deref())? {
                 options.notices.push(format!("its data folder is {}", folder.display()));
                 options.data_location = DataDirLocation::Folder(folder);
             }
-            // Such a cluster does not open the stored logs.
-            ProjectFolder::Shared(..) if options.durability == Durability::Memory => {}
-            ProjectFolder::Shared(folder, retention) => {
-                let withheld = retention.protect_existing_topics(options, &self.settings);
-                let withheld: String =
-                    withheld.iter().map(|setting| format!(" {setting} does not apply to them.")).collect();
-                let warning = format!(
-                    "all compose projects share {}, which an earlier version wrote. To separate them, use --data DIR, or \
-                     delete its data with `kafkarium data reset`. Until then, a compose file expires no records of existing topics.{withheld}",
-                    folder.display()
-                );
-                // The console shows the first one.
-                options.warnings.insert(0, warning);
-            }
         }
+        options.project = Some(identify_project(&self.compose[0], other_service)?);
+        Ok(settings)
     }
 
     /// Builds the cluster options; fails if they contradict each other.
     pub(crate) fn build_options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
         let variables = process_variables();
         let mut options = self.own_options(demo_load);
-        let (imported, project_folder) = if self.compose.is_empty() {
+        let imported = if self.compose.is_empty() {
             options.warnings.extend(server_config::unused_variables_warning(&variables).filter(|_| !self.from_env));
-            (self.import_settings(&variables)?, None)
+            self.import_settings(&variables, &mut options)?
         } else {
             self.import_compose(variables, &mut options)?
         };
-        options.brokers =
-            self.brokers.or(server_config::implied_broker_count(&imported)).unwrap_or(Self::DEFAULT_BROKERS);
+
+        let requested_brokers = self.brokers.or(server_config::implied_broker_count(&imported));
+        options.brokers = requested_brokers.unwrap_or(Self::DEFAULT_BROKERS);
+        options.is_broker_count_default = requested_brokers.is_none();
+
         let remedy = if self.compose.is_empty() { "" } else { COMPOSE_REMEDY };
         let options = server_config::apply_settings(options, imported);
         let mut options = options.map_err(|error| CliError::usage(format!("{error}{remedy}")))?;
         self.timing.apply(&mut options);
-        if let Some(folder) = project_folder {
-            self.use_project_folder(folder, &mut options);
+        let described_brokers = options.broker_ids.len();
+        if described_brokers > 0 && described_brokers != usize::from(options.brokers) {
+            return Err(CliError::usage("the files of --config decide the number of brokers: leave out --brokers"));
         }
+
         if self.plaintext_loopback {
             options.keep_plaintext_on_loopback().map_err(CliError::usage)?;
         }
@@ -308,6 +335,8 @@ impl LiveClusterArgs {
             None if self.ephemeral => Durability::Memory,
             None => Durability::Process,
         };
+        let (variables, lists): (Vec<_>, Vec<_>) = self.settings.iter().cloned().partition(is_variable);
+        let settings = [variables, split_setting_lists(&lists)].concat();
         ClusterOptions {
             controllers: self.controllers,
             dedicated_controllers: self.dedicated_controllers,
@@ -320,7 +349,7 @@ impl LiveClusterArgs {
             listeners: self.secure.map(|port| ExtraListenerOptions::sasl_ssl(port, self.port)).into_iter().collect(),
             is_secure: self.secure.is_some(),
             durability,
-            settings: self.settings.clone(),
+            settings,
             data_location,
             memory_limit: self.memory_limit,
             speed: self.speed,
@@ -349,7 +378,7 @@ mod tests {
 
     #[test]
     fn defaults_are_those_of_the_options() {
-        assert_eq!(options(&[]), Ok(ClusterOptions::default()));
+        assert_eq!(options(&[]), Ok(ClusterOptions { is_broker_count_default: true, ..ClusterOptions::default() }));
     }
 
     #[test]

@@ -240,14 +240,14 @@ pub(crate) fn build_clap_command() -> clap::Command {
 /// # Errors
 /// Clap's own: what is wrong with it, or the help that it asks for.
 pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
-    let error = match parse_with(&mut build_clap_command(), args.to_vec()) {
+    let error = match parse_with(&mut host::without_unused_variables(build_clap_command(), args), args.to_vec()) {
         Err(error) if error.use_stderr() => error,
         parsed => return parsed,
     };
     let words: Option<Vec<String>> = args.iter().skip(1).map(|arg| arg.to_str().map(str::to_owned)).collect();
     let (Some(program), Some(words)) = (args.first(), words.map(habits::with_command_first)) else { return Err(error) };
     let Some(verb) = words.first().filter(|verb| !verb.starts_with('-')) else { return Err(error) };
-    let mut grammar = build_clap_command();
+    let mut grammar = host::without_unused_variables(build_clap_command(), args);
     if verb != "ctl" {
         grammar = grammar.mut_subcommand("ctl", ctl::with_bootstrap_variable);
     }
@@ -273,7 +273,14 @@ pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
 }
 
 fn parse_with(grammar: &mut clap::Command, args: Vec<OsString>) -> Result<Cli, clap::Error> {
-    Cli::from_arg_matches(&grammar.try_get_matches_from_mut(with_default_command(args))?)
+    let mut cli = Cli::from_arg_matches(&grammar.try_get_matches_from_mut(with_default_command(args))?)?;
+    match &mut cli.verb {
+        CliCommand::Ctl(ctl) => ctl.command.split_setting_lists(),
+        CliCommand::Topics(topics) => topics.verb.split_setting_lists(),
+        CliCommand::Config(config) => config.verb.split_setting_lists(),
+        _ => {}
+    }
+    Ok(cli)
 }
 
 /// Runs the command line of this process.

@@ -69,7 +69,7 @@ impl BrokerPorts {
         let reason = || format!("the kafkarium at {} has not answered", socket.display());
         let reply = progress::with_wait_notice(reason, || query_within(socket, "broker list", ANSWER_TIMEOUT))?;
         for broker in reply.data.as_array()? {
-            let port = u16::try_from(broker["port"].as_u64()?).ok()?;
+            let Some(port) = broker["port"].as_u64().and_then(|port| u16::try_from(port).ok()) else { continue };
             // The name of a state without fields is also its JSON.
             match BrokerState::deserialize(&broker["state"]) {
                 Ok(BrokerState::Running | BrokerState::Fenced) => ports.running.push(port),
@@ -78,6 +78,11 @@ impl BrokerPorts {
             }
         }
         Some(ports)
+    }
+
+    /// Whether no broker has a port.
+    pub(super) fn is_simulated(&self) -> bool {
+        self.all().next().is_none()
     }
 
     /// The ports of running brokers come first.
@@ -143,6 +148,11 @@ pub(super) fn find_servers() -> Result<Option<String>, CliError> {
     let unreachable = |reason| CliError::new(ExitStatus::Unreachable, reason);
     let ports = BrokerPorts::fetch(&socket)
         .ok_or_else(|| unreachable(format!("no kafkarium answers at {}", socket.display())))?;
+    if ports.is_simulated() {
+        let reason = format!("the cluster at {} is simulated, and has no ports: use `kafkarium ctl`", socket.display());
+        return Err(unreachable(reason));
+    }
+
     // Another cluster may have taken the ports of dead brokers.
     let servers = BrokerPorts { down: Vec::new(), ..ports }.servers();
     if servers.is_empty() { Err(unreachable(ALL_DOWN.to_owned())) } else { Ok(Some(servers)) }

@@ -71,14 +71,16 @@ pub(crate) struct LiveClusterWithServers {
 
 impl LiveClusterWithServers {
     /// Creates the users and topics, and runs the commands of `--init` unless `shutdown` is set meanwhile. The brokers have to be ready.
+    /// Returns the warnings about topics, which are events of the cluster too.
     ///
     /// # Errors
     /// Why a user cannot be created, or which command has failed.
-    pub(crate) fn initialize(&self, shutdown: &AtomicBool) -> CliResult {
+    pub(crate) fn initialize(&self, shutdown: &AtomicBool) -> Result<Vec<String>, CliError> {
         self.cluster.wait_for_leaders();
         // The console stays open after this error, so clients must not wait for ever.
         self.cluster.create_users().map_err(CliError::failed).inspect_err(|_| self.cluster.admit_all())?;
-        self.cluster.create_initial_topics()?;
+        let topics = self.cluster.create_initial_topics()?;
+        topics.notices.iter().for_each(|line| output::print_notice(&format!("kafkarium: {line}")));
         if let Some((registry, level)) = &self.default_compatibility {
             registry.set_default_compatibility(*level).map_err(|error| CliError::failed(error.message))?;
         }
@@ -86,7 +88,7 @@ impl LiveClusterWithServers {
             file.run(target, &self.cluster, shutdown)?;
         }
         self.cluster.set_initializing(false);
-        Ok(())
+        Ok(topics.warnings)
     }
 
     /// Where HTTP is answered, if it is.
@@ -190,7 +192,7 @@ pub(crate) fn bind_control_socket(
 /// Why they cannot start, with what the user can do.
 pub(crate) fn start_brokers(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, CliError> {
     let has_configured_listeners = options.has_configured_listeners;
-    let is_of_compose = !options.broker_ids.is_empty();
+    let is_of_compose = options.project.is_some();
     LiveCluster::start(options, data).map_err(|error| to_cli_error(error, has_configured_listeners, is_of_compose))
 }
 
@@ -255,7 +257,11 @@ impl ServeArgs {
             cluster.shut_down();
             return ready_event;
         }
-        hosted.initialize(&shutdown).inspect_err(|_| cluster.shut_down())?;
+        let topic_warnings = hosted.initialize(&shutdown).inspect_err(|_| cluster.shut_down())?;
+        if !topic_warnings.is_empty() {
+            // A script that waits for the ready file finds them in the output.
+            printer.print_new_events();
+        }
         let started = incident.as_ref().map(|incident| incident::start_on_live_cluster(incident, cluster, &shutdown));
         let class = started.transpose().inspect_err(|_| cluster.shut_down())?.flatten();
         match &incident {

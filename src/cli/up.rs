@@ -135,7 +135,7 @@ impl UpArgs {
         let is_ready = unready.is_none();
         let must_announce = ready.is_some() || hosted.needs_initialization;
         if must_announce && is_ready {
-            hosted.initialize(&shutdown)?;
+            warnings.extend(hosted.initialize(&shutdown)?.into_iter().inspect(print_warning));
             ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
         }
         cluster.spawn_preferred_leader_restore();
@@ -208,7 +208,6 @@ impl UpArgs {
     fn run_simulated(&self) -> CliResult {
         let seed = self.seed.unwrap_or_else(replay::random_seed);
         let racks = self.host.racks.clone().unwrap_or_default();
-        // A simulated cluster tolerates any machine, so the variable of a build server is no error.
         if self.host.timing == TimingArg::Kafka {
             return Err(CliError::usage("--timing kafka cannot be used with --sim"));
         }

@@ -1,5 +1,6 @@
 //! Kafka's own settings start a cluster: a `server.properties`, the variables of its images, a compose file, and `--init`.
 
+use crate::support::child_process::run_with_input;
 use crate::support::{ServerProcess, TIMEOUT, eventually, free_ports, kafkarium_command};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
@@ -207,4 +208,17 @@ fn a_compose_file_gives_a_broker_0_that_fails_over_and_a_data_folder_keeps_its_i
     assert_eq!(ports_by_id(&server), [(0, 0), (1, 1), (2, 2)].into());
     let (_, records) = run(server.folder(), &[], &format!("consume orders -b {}", server.bootstrap()));
     assert_eq!(records.lines().count(), 30, "{records}");
+}
+
+#[test]
+fn a_simulated_cluster_ignores_the_variables_of_the_users_own_cluster() {
+    let home = tempfile::tempdir().expect("a folder");
+    let variables = [("KAFKARIUM_DATA", "data"), ("KAFKARIUM_INIT", "init"), ("KAFKARIUM_TIMING", "kafka")];
+    let output =
+        run_with_input(kafkarium_command(home.path()).envs(variables).args(["up", "--sim", "--plain"]), "status\n");
+    assert!(output.status.success() && !home.path().join("data").exists(), "{output:?}");
+    assert_eq!(run(home.path(), &variables, "up --sim --plain --data data").0, 2);
+
+    let (_, printed) = run(home.path(), &variables, "serve --incident no-such-incident");
+    assert!(printed.contains("no-such-incident") && !printed.contains("cannot be used"), "{printed}");
 }

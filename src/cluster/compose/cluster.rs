@@ -3,7 +3,7 @@
 //! Invariant: no two listeners get the same port.
 
 use crate::images::Node;
-use crate::service::Service;
+use crate::service::{PortMapping, Service};
 use kafkarium_base::config::{DEDICATED_CONTROLLERS_MAX, dedicated_controller_ids};
 use kafkarium_config::server_config::{BrokerSettings, ClusterNodes, DeclaredListener, PublishedListener};
 use kafkarium_protocol::ids::BrokerId;
@@ -12,9 +12,15 @@ use std::net::IpAddr;
 
 /// The names by which containers reach their host.
 const HOST_ALIASES: [&str; 2] = ["host.docker.internal", "host.containers.internal"];
-/// Words of the settings that differ between the nodes of any cluster.
-const NODE_WORDS: [&str; 12] =
-    ["dir", "dirs", "host", "id", "jmx", "listener", "listeners", "opts", "port", "rack", "roles", "ssl"];
+
+/// The sentences on published ports that are not opened.
+#[derive(Default)]
+pub(crate) struct ClosedPorts {
+    /// Those that lead to a listener for clients.
+    pub for_clients: Vec<String>,
+    /// Those of JMX, the controller and the like.
+    pub others: Vec<String>,
+}
 
 /// Nodes that share their controllers or their ZooKeeper.
 pub(crate) struct Cluster<'a> {
@@ -107,14 +113,7 @@ impl<'a> Cluster<'a> {
             }
         }
         let differences = self.services().zip(&all).enumerate().filter_map(|(index, (service, own))| {
-            // A controller need not repeat the settings of brokers.
-            let keys: BTreeSet<&str> = own.keys().chain(all[0].keys().filter(|_| index < self.brokers.len())).collect();
-            let differs = |key: &&str| {
-                own.value(key) != all[0].value(key)
-                    && !key.split('.').any(|word| NODE_WORDS.contains(&word))
-                    && *key != "create.topics"
-            };
-            let keys = Vec::from_iter(keys.into_iter().filter(differs)).join(", ");
+            let keys = own.differing_keys(&all[0], index < self.brokers.len()).join(", ");
             (!keys.is_empty()).then(|| {
                 format!(
                     "{} gets these settings from {}, and not its own: {keys}",
@@ -233,6 +232,43 @@ impl<'a> Cluster<'a> {
 
         let ids = self.brokers.iter().filter_map(|node| node.id.map(BrokerId)).collect();
         (ClusterNodes { ids, controllers: self.controller_ids(), listeners }, remarks)
+    }
+
+    /// Names every port that a node publishes on the host, unless a listener or the schema registry has it.
+    pub(crate) fn describe_closed_ports(&self, nodes: &ClusterNodes, registry_port: Option<u16>) -> ClosedPorts {
+        let is_open = |port: u16| {
+            registry_port == Some(port) || nodes.listeners.iter().any(|listener| listener.ports.contains(&port))
+        };
+        let first = &self.brokers[0];
+        let mut closed = ClosedPorts::default();
+        let mut unused = Vec::new();
+        for node in self.brokers.iter().chain(&self.controllers) {
+            let service = &node.service.name;
+            let mut mappings = node.service.ports.clone();
+            if node.service.uses_host_network {
+                mappings =
+                    node.listeners.iter().map(|own| PortMapping { host: own.port, container: own.port }).collect();
+            }
+
+            for PortMapping { host, container } in mappings.into_iter().filter(|mapping| !is_open(mapping.host)) {
+                let Some(listener) = node.listeners.iter().find(|own| node.is_broker && own.port == container) else {
+                    unused.push(format!("{host} ({service})"));
+                    continue;
+                };
+                let name = &listener.name;
+                let reason = match host_port(node, listener).filter(|port| is_open(*port)) {
+                    Some(port) => format!("{name} has one port here, so use {port}"),
+                    None => format!("all brokers get the listeners of {}, so add {name} there", first.service.name),
+                };
+                closed.for_clients.push(format!("the port {host} of {service} is not opened: {reason}"));
+            }
+        }
+
+        if !unused.is_empty() {
+            let ports = crate::enumerate("the port", unused.into_iter());
+            closed.others.push(format!("not opened, because no listener for clients is behind it: {ports}"));
+        }
+        closed
     }
 
     /// A node's listener that corresponds to one of the first broker: by its name, or else by its place.

@@ -23,7 +23,7 @@ mod topics;
 mod variables;
 mod yaml;
 
-pub use project::project_file;
+pub use project::{project_file, read_project_text};
 
 use cluster::Cluster;
 use images::Node;
@@ -72,11 +72,11 @@ pub struct ComposeCluster {
     pub settings: BrokerSettings,
     pub topics: Vec<InitialTopic>,
     pub registry: Option<ImportedRegistry>,
-    /// What was taken, a sentence each.
+    /// What was taken, and what was left out and needs no action, a sentence each.
     pub taken: Vec<String>,
     /// The sentence on its dedicated controllers.
     pub controllers: Option<String>,
-    /// What was left out, a sentence each.
+    /// What was left out and may need an action, a sentence each.
     pub left_out: Vec<String>,
     /// Its first broker, if the file starts another cluster by default.
     pub other_service: Option<String>,
@@ -104,9 +104,9 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
     }
     left_out.extend(cluster.brokers.iter().flat_map(Node::remarks));
     let (nodes, port_remarks) = cluster.layout();
-    left_out.extend(port_remarks);
     let ids = cluster.brokers.iter().zip(&nodes.ids).map(|(node, id)| format!("{id} ({})", node.service.name));
     let mut taken = vec![format!("{name} has {}", enumerate("the broker", ids))];
+    taken.extend(port_remarks);
     let controllers = cluster.describe_controllers(&nodes);
     let mut settings = cluster.brokers[0].settings(nodes.clone()).map_err(invalid)?;
     left_out.extend(cluster.merge_settings(&mut settings));
@@ -114,9 +114,6 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
     let active = Vec::from_iter(services.iter().filter(|service| service.is_active(&profiles)));
     let found =
         topics::find_topics(&active, &is_elsewhere, &|service| cluster.services().any(|own| own.name == service.name));
-    if !found.topics.is_empty() {
-        taken.push(format!("it creates {}", enumerate("the topic", found.topics.iter().map(|one| one.name.clone()))));
-    }
     left_out.extend(found.remarks);
     let registry = images::find_registry(&services, &cluster, &is_elsewhere);
     let mut used: Vec<&str> = cluster.services().map(|service| service.name.as_str()).chain(found.services).collect();
@@ -131,9 +128,13 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
         )),
         None => {}
     }
+    let registry_port = registry.as_ref().and_then(|(_, registry)| Some(registry.as_ref()?.port));
+    let closed = cluster.describe_closed_ports(&nodes, registry_port);
+    left_out.extend(closed.for_clients);
+    taken.extend(closed.others);
     for other in &others {
         let first = &other.brokers[0].service.name;
-        left_out.push(format!("{first} is a broker of another cluster: --compose-service {first} starts that one"));
+        taken.push(format!("{first} is a broker of another cluster: --compose-service {first} starts that one"));
         used.extend(other.services().map(|service| service.name.as_str()));
     }
     let is_unused = |service: &&Service| !used.contains(&service.name.as_str()) && !images::is_zookeeper(service);
@@ -141,7 +142,7 @@ pub fn read_cluster(request: &ComposeRequest<'_>) -> Result<ComposeCluster, Comp
         services.iter().filter(is_unused).partition(|service| service.is_active(&profiles));
     for (services, reason) in [(&inactive, " without COMPOSE_PROFILES or replicas"), (&unused, "")] {
         let names = enumerate("the service", services.iter().map(|service| service.name.clone()));
-        left_out.extend((!services.is_empty()).then(|| format!("not started{reason}: {names}")));
+        taken.extend((!services.is_empty()).then(|| format!("not started{reason}: {names}")));
     }
     left_out.extend(cluster.describe_container_access(&unused, &nodes));
     let registry = registry.and_then(|(_, registry)| registry);

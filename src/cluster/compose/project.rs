@@ -10,8 +10,11 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use yaml_serde::Value;
 
-/// The names under which Compose looks for the file of a folder.
-const DEFAULT_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+/// The names under which Compose looks for the file of a folder, in its order of preference.
+const DEFAULT_NAMES: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+/// The same for the file that it merges into that one.
+const OVERRIDE_NAMES: [&str; 4] =
+    ["compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"];
 /// The most files that `include` and `extends` read, and the most services that one extends. Both can form a cycle.
 const REFERENCES_MAX: usize = 200;
 
@@ -65,9 +68,10 @@ pub(crate) struct Project {
 
 /// Reads files, each of which is merged into the previous ones.
 pub(crate) fn read_services(paths: &[PathBuf], environment: &Variables) -> Result<Project, ComposeError> {
-    let files = paths.iter().map(|path| expand_folder(path)).collect::<Result<Vec<_>, _>>()?.concat();
+    let mut remarks = Vec::new();
+    let files = paths.iter().map(|path| expand_folder(path, &mut remarks)).collect::<Result<Vec<_>, _>>()?.concat();
     let name = files.first().map(|path| path.display().to_string()).unwrap_or_default();
-    let mut reader = ProjectReader { references_left: REFERENCES_MAX, services: Vec::new(), remarks: Vec::new() };
+    let mut reader = ProjectReader { references_left: REFERENCES_MAX, services: Vec::new(), remarks };
     let variables = reader.read_project(&files, environment)?;
     let ProjectReader { mut services, mut remarks, .. } = reader;
     let profiles = Vec::from_iter(
@@ -105,16 +109,33 @@ pub fn project_file(path: &Path) -> std::io::Result<PathBuf> {
     Ok(folder.join(name.unwrap_or(DEFAULT_NAMES[0].as_ref())))
 }
 
-/// The files that Compose reads in a folder; any other path stands for itself.
-fn expand_folder(path: &Path) -> Result<Vec<PathBuf>, ComposeError> {
+/// The text of a project's first file. `None`: it is a pipe, which can be read only once, or it cannot be read.
+pub fn read_project_text(path: &Path) -> Option<String> {
+    let files = expand_folder(path, &mut Vec::new()).ok()?;
+    read_text_file(files.first().filter(|file| file.is_file())?).ok()
+}
+
+/// The files that Compose reads in a folder; any other path stands for itself. Adds a remark for each file that it passes over.
+fn expand_folder(path: &Path, remarks: &mut Vec<String>) -> Result<Vec<PathBuf>, ComposeError> {
     if !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
-    let find = |infix: &str| {
-        DEFAULT_NAMES.iter().map(|name| path.join(name.replacen('.', infix, 1))).find(|path| path.is_file())
+
+    let mut choose = |names: [&str; 4]| {
+        let mut existing = names.into_iter().filter(|name| path.join(name).is_file());
+        let chosen = existing.next()?;
+        for other in existing {
+            let other = path.join(other);
+            remarks.push(format!(
+                "{} is not read, because Compose prefers {chosen}: remove one, or name the file",
+                other.display()
+            ));
+        }
+        Some(path.join(chosen))
     };
     let missing = || ComposeError::Invalid(format!("{} has no compose.yaml: name the file", path.display()));
-    Ok([Some(find(".").ok_or_else(missing)?), find(".override.")].into_iter().flatten().collect())
+    let main = choose(DEFAULT_NAMES).ok_or_else(missing)?;
+    Ok([main].into_iter().chain(choose(OVERRIDE_NAMES)).collect())
 }
 
 struct ProjectReader {

@@ -39,7 +39,7 @@ pub(crate) struct Service {
     aliases: Vec<String>,
     from_env_files: Variables,
     from_environment: Variables,
-    ports: Vec<PortMapping>,
+    pub ports: Vec<PortMapping>,
     pub uses_host_network: bool,
     /// Each mount's path in the container and on this machine.
     pub mounts: Vec<(PathBuf, PathBuf)>,

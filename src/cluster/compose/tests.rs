@@ -8,6 +8,7 @@ use std::fs;
 struct Imported {
     options: ClusterOptions,
     registry: Option<ImportedRegistry>,
+    taken: String,
     left_out: String,
 }
 
@@ -41,12 +42,13 @@ fn import_with(files: &[(&str, &str)], request: ComposeRequest<'_>) -> Result<Im
             .expect("written");
     }
     let cluster = read_cluster(&ComposeRequest { paths: &[folder.path().to_owned()], ..request });
-    let ComposeCluster { settings, topics, registry, left_out, .. } = cluster.map_err(|error| error.to_string())?;
+    let ComposeCluster { settings, topics, registry, taken, left_out, .. } =
+        cluster.map_err(|error| error.to_string())?;
     let options =
         ClusterOptions { brokers: implied_broker_count(&settings).expect("known"), topics, ..Default::default() };
     let options = apply_settings(options, settings).map_err(|error| error.to_string())?;
     options.validate()?;
-    Ok(Imported { options, registry, left_out: left_out.join("\n") })
+    Ok(Imported { options, registry, taken: taken.join("\n"), left_out: left_out.join("\n") })
 }
 
 fn import(text: &str) -> Imported {
@@ -74,11 +76,7 @@ fn each_image_has_its_defaults() {
     ] {
         let imported = import(&format!("services:\n  kafka: {service}"));
         assert_eq!((imported.brokers().as_str(), imported.options.advertised_host().as_str()), (expected, "localhost"));
-        let warnings = imported.options.warnings;
-        assert!(
-            warnings.iter().all(|warning| warning.ends_with(": KAFKA_ZOOKEEPER_CONNECT")),
-            "{service}: {warnings:?}"
-        );
+        assert_eq!((imported.options.warnings, imported.left_out), (Vec::new(), String::new()), "{service}");
     }
 }
 
@@ -146,12 +144,16 @@ fn three_brokers_get_their_ids_and_the_ports_of_the_host() {
     assert_eq!(imported.topics(), ["orders 6x3"]);
     assert_eq!(
         imported.left_out,
-        "only for containers: the listener INSIDE://a:19092\n\
-         b gets these settings from a, and not its own: num.partitions\n\
+        "b gets these settings from a, and not its own: num.partitions\n\
          c gets these settings from a, and not its own: num.partitions\n\
          not taken from init: kafka-console-producer (its command, line 4); --init runs such commands\n\
-         not started: the service database"
+         the port 1234 of a is not opened: HOST has one port here, so use 29092"
     );
+    for named in
+        ["the listener INSIDE://a:19092", "behind it: the port 9999 (a)\n", "not started: the service database"]
+    {
+        assert!(imported.taken.contains(named), "{named}: {}", imported.taken);
+    }
     let variables = |name: &str, value: &str| Variables::from([(name.to_owned(), value.to_owned())]);
     let environment = variables("THIRD", "5");
     let overrides = variables("KAFKA_NUM_PARTITIONS", "");
@@ -236,7 +238,7 @@ services:
 "#;
     let east = import(text);
     assert_eq!((east.brokers().as_str(), east.topics()), ("1:9092", vec!["e 0x0".to_owned()]));
-    assert!(east.left_out.contains("--compose-service west"), "{}", east.left_out);
+    assert!(east.taken.contains("--compose-service west"), "{}", east.taken);
     let choose =
         |name| import_with(&[("compose.yml", text)], ComposeRequest { service: Some(name), ..Default::default() });
     assert_eq!(choose("west").map(|west| (west.brokers(), west.topics())), Ok(("1:9093".into(), vec!["w 0x0".into()])));
@@ -303,15 +305,10 @@ fn each_broker_has_its_rack_and_topics_and_the_rest_is_named() {
         ["offsets.topic.replication.factor", "log.retention.ms"].map(|key| imported.setting(key)),
         [Some("1"), None]
     );
-    for named in [
-        "2 replicas",
-        "volumes_from",
-        "server.properties is not read",
-        "own: num.partitions",
-        "replicas: the service k3",
-    ] {
+    for named in ["2 replicas", "volumes_from", "server.properties is not read", "own: num.partitions"] {
         assert!(imported.left_out.contains(named), "{named}: {}", imported.left_out);
     }
+    assert!(imported.taken.contains("replicas: the service k3"), "{}", imported.taken);
     assert_eq!(import(&format!("services:\n{}", broker(3, "", "profiles: [large],"))).brokers(), "3:3");
 }
 
@@ -365,4 +362,29 @@ fn an_unset_variable_a_missing_mount_and_an_unknown_wrapper_are_named() {
     let Imported { left_out, .. } = import(&format!("services:\n{kafka}{topics}"));
     let named = ["$UNSET is not set", "config does not exist", "another program", "ESCAPED", "OPTIONAL"];
     assert_eq!(named.map(|text| left_out.contains(text)), [true, true, true, false, false], "{left_out}");
+}
+
+#[test]
+fn only_a_number_without_quotes_loses_its_underscores() {
+    let documents =
+        yaml::parse_documents("ä: x\n---\n1_0: [&n 5_000, *n, '5_000', \"5_000\", !!str 5_000, A=5_000, -1_0.5]");
+    let expected: yaml_serde::Value =
+        yaml_serde::from_str("1_0: [5000, 5000, '5_000', '5_000', '5_000', A=5_000, -10.5]").expect("YAML");
+    assert_eq!(documents.expect("YAML")[1], expected);
+}
+
+#[test]
+fn of_several_default_files_the_one_that_compose_prefers_is_read() {
+    let service = |port: u16| format!("services: {{k: {{image: apache/kafka, ports: ['{port}:9092']}}}}");
+    let files = [("docker-compose.yaml", &*service(1)), ("docker-compose.yml", &service(2))];
+    let imported = import_with(&files, ComposeRequest::default()).expect("valid");
+    assert_eq!(imported.brokers(), "1:2");
+    assert!(imported.left_out.contains("docker-compose.yaml is not read"), "{}", imported.left_out);
+}
+
+#[test]
+fn a_listener_that_only_a_later_broker_has_is_named() {
+    let listeners = "KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://localhost:9092,SSL://localhost:9093'";
+    let imported = import(&format!("services:\n{}{}", broker(1, "", ""), broker(2, listeners, "")));
+    assert!(imported.left_out.contains("the port 12 of k2 is not opened"), "{}", imported.left_out);
 }

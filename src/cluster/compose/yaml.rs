@@ -5,6 +5,7 @@
 use crate::project::as_list;
 use serde::Deserialize;
 use serde::de::{self, DeserializeSeed, EnumAccess, IgnoredAny, MapAccess, SeqAccess, VariantAccess, Visitor};
+use std::collections::BTreeSet;
 use std::fmt;
 use yaml_serde::{Deserializer, Mapping, Value};
 
@@ -28,8 +29,13 @@ pub(crate) fn parse_documents(text: &str) -> Result<Vec<Value>, String> {
         return Err(format!("it has more than {BRACKETS_MAX} brackets, or {OPEN_BRACKETS_MAX} within each other"));
     }
     let invalid = |error| format!("{error}. Docker Compose refuses it too: correct that line");
-    let mut budget = SizeBudget(EXPANDED_BYTES_MAX);
-    Deserializer::from_str(text).try_for_each(|document| (&mut budget).deserialize(document)).map_err(invalid)?;
+    let mut scan = ValueScan { text, bytes_left: EXPANDED_BYTES_MAX, is_key: false, separators: BTreeSet::new() };
+    Deserializer::from_str(text).try_for_each(|document| (&mut scan).deserialize(document)).map_err(invalid)?;
+
+    // Compose reads `5_000` as a number, as YAML 1.1 does. The library reads a text, which looks like a quoted one afterwards.
+    let without_separators: String =
+        text.char_indices().filter(|(offset, _)| !scan.separators.contains(offset)).map(|(_, letter)| letter).collect();
+    let text = without_separators.as_str();
     let mut documents =
         Deserializer::from_str(text).map(Value::deserialize).collect::<Result<Vec<_>, _>>().map_err(invalid)?;
     documents.retain(|document| !document.is_null());
@@ -37,17 +43,42 @@ pub(crate) fn parse_documents(text: &str) -> Result<Vec<Value>, String> {
     Ok(documents)
 }
 
-/// Visits every value, and fails when they have used up its bytes.
-struct SizeBudget(usize);
+/// Visits every value, fails when they have used up its bytes, and finds the underscores in numbers.
+struct ValueScan<'a> {
+    text: &'a str,
+    bytes_left: usize,
+    /// Whether the current value is the key of a mapping.
+    is_key: bool,
+    /// The offsets of those underscores in `text`.
+    separators: BTreeSet<usize>,
+}
 
-impl SizeBudget {
+impl ValueScan<'_> {
     fn spend<E: de::Error>(&mut self, bytes: usize) -> Result<(), E> {
-        self.0 = self.0.checked_sub(bytes).ok_or_else(|| E::custom("its aliases expand to more than 32 MiB"))?;
+        let left = self.bytes_left.checked_sub(bytes);
+        self.bytes_left = left.ok_or_else(|| E::custom("its aliases expand to more than 32 MiB"))?;
         Ok(())
+    }
+
+    /// Notes the underscores of a scalar, which is a slice of the text, if it is a number without quotes.
+    fn find_separators(&mut self, scalar: &str) {
+        let digits = scalar.trim_start_matches(['-', '+']);
+        let is_number = digits.starts_with(|first: char| first.is_ascii_digit())
+            && digits.bytes().all(|byte| byte.is_ascii_digit() || b"_.".contains(&byte))
+            && digits.matches('.').count() <= 1;
+        if self.is_key || !is_number {
+            return;
+        }
+
+        let start = scalar.as_ptr().addr().wrapping_sub(self.text.as_ptr().addr());
+        let Some(before) = self.text.get(..start) else { return };
+        if !before.ends_with(['"', '\'']) && !before.trim_end().ends_with("!!str") {
+            self.separators.extend(scalar.match_indices('_').map(|(offset, _)| start + offset));
+        }
     }
 }
 
-impl<'de> DeserializeSeed<'de> for &mut SizeBudget {
+impl<'de> DeserializeSeed<'de> for &mut ValueScan<'_> {
     type Value = ();
 
     fn deserialize<D: de::Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -62,7 +93,7 @@ macro_rules! accept_scalars {
     };
 }
 
-impl<'de> Visitor<'de> for &mut SizeBudget {
+impl<'de> Visitor<'de> for &mut ValueScan<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -75,16 +106,26 @@ impl<'de> Visitor<'de> for &mut SizeBudget {
         self.spend(text.len())
     }
 
+    fn visit_borrowed_str<E: de::Error>(self, text: &'de str) -> Result<(), E> {
+        self.find_separators(text);
+        self.spend(text.len())
+    }
+
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
         while items.next_element_seed(&mut *self)?.is_some() {}
         Ok(())
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<(), A::Error> {
-        while entries.next_key_seed(&mut *self)?.is_some() {
+        loop {
+            self.is_key = true;
+            let key = entries.next_key_seed(&mut *self)?;
+            self.is_key = false;
+            if key.is_none() {
+                return Ok(());
+            }
             entries.next_value_seed(&mut *self)?;
         }
-        Ok(())
     }
 
     fn visit_enum<A: EnumAccess<'de>>(self, tagged: A) -> Result<(), A::Error> {

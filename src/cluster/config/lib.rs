@@ -7,6 +7,7 @@
 
 pub mod data_dir;
 pub mod options;
+pub mod owners;
 pub mod project_folder;
 pub mod retention;
 pub mod security;

@@ -4,6 +4,7 @@
 //!
 //! Not here: the console's options, and the syntax of options (`cli`).
 
+use crate::owners::ComposeProject;
 use crate::security::cert_resolver::{ListenerStores, SslClientAuth};
 use kafkarium_base::config::{DEDICATED_CONTROLLERS_MAX, Timing, dedicated_controller_ids};
 use kafkarium_client::secret::Secret;
@@ -142,6 +143,8 @@ impl ExtraListenerOptions {
 pub struct ClusterOptions {
     /// How many brokers, 1 to 9.
     pub brokers: u8,
+    /// Whether `brokers` is only for a new cluster, because the user has named no number.
+    pub is_broker_count_default: bool,
     /// Their ids, in rising order; empty: from 1 on. A data folder keeps the ids that it has.
     pub broker_ids: Vec<BrokerId>,
     /// How many of them vote in the metadata quorum; `None` is three, one with fewer brokers, and none beside dedicated controllers.
@@ -196,6 +199,10 @@ pub struct ClusterOptions {
     pub timing: Timing,
     /// Broker settings by Kafka's name, the last of a name counts.
     pub settings: Vec<KeyValueArg>,
+    /// The names of the `settings` that come from a file or a variable, and not from `--set`.
+    pub imported_keys: Vec<String>,
+    /// The compose project that the options come from.
+    pub project: Option<ComposeProject>,
     /// Where the data lie.
     pub data_location: DataDirLocation,
     /// Bytes of records kept in memory in mode `memory`, over all brokers; retention sees to it.
@@ -210,6 +217,7 @@ impl Default for ClusterOptions {
     fn default() -> ClusterOptions {
         ClusterOptions {
             brokers: 3,
+            is_broker_count_default: false,
             broker_ids: Vec::new(),
             controllers: None,
             dedicated_controllers: None,
@@ -237,6 +245,8 @@ impl Default for ClusterOptions {
             durability: Durability::Process,
             timing: Timing::Lab,
             settings: Vec::new(),
+            imported_keys: Vec::new(),
+            project: None,
             data_location: DataDirLocation::Default,
             memory_limit: None,
             speed: SpeedFactor::NORMAL,
@@ -334,9 +344,11 @@ impl ClusterOptions {
             let others = match (self.brokers, ports) {
                 (1, _) => String::new(),
                 (count, []) => format!("-{}", first.saturating_add(u16::from(count) - 1)),
-                (_, [own, rest @ ..]) => {
-                    rest.iter().map(|port| format!(",{}", port.wrapping_add(first).wrapping_sub(*own))).collect()
-                }
+                (count, [own, rest @ ..]) => rest
+                    .iter()
+                    .take(usize::from(count) - 1)
+                    .map(|port| format!(",{}", port.wrapping_add(first).wrapping_sub(*own)))
+                    .collect(),
             };
             format_host_port(host, first) + &others
         };

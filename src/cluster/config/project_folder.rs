@@ -5,6 +5,7 @@
 //! Not here: what is in a data folder (`data_dir.rs`).
 
 use crate::data_dir::{DataDirError, ROSTER_FILE, default_folder};
+use crate::owners::ComposeProject;
 use crate::retention::StoredRetention;
 use kafkarium_storage::durable_file;
 use serde::Deserialize;
@@ -24,7 +25,7 @@ pub enum ProjectFolder {
     /// In a folder for this cluster alone, which may not exist yet.
     Own(PathBuf),
     /// In the default folder, because an earlier version may have written the project's records there.
-    Shared(PathBuf, StoredRetention),
+    Shared(PathBuf),
 }
 
 impl ProjectFolder {
@@ -45,7 +46,7 @@ impl ProjectFolder {
         }
         let path = default.join(ROSTER_FILE);
         match durable_file::read_json_or_backup(&path).map_err(|source| DataDirError::Io { path, source })? {
-            Some(Roster { retention }) if !retention.is_complete => Ok(ProjectFolder::Shared(default, retention)),
+            Some(Roster { retention }) if !retention.is_complete => Ok(ProjectFolder::Shared(default)),
             _ => Ok(ProjectFolder::Own(own)),
         }
     }
@@ -62,6 +63,11 @@ fn folder_name(file: &Path, service: Option<&str>) -> String {
     let project = file.parent().and_then(Path::file_name).unwrap_or_default().to_string_lossy();
     let extension = service.map(|service| format!(".{}", plain(service))).unwrap_or_default();
     format!("{}-{:016x}{extension}", plain(&project), xxh3_64(file.as_os_str().as_bytes()))
+}
+
+/// Whether a folder has the name that [`ProjectFolder::locate`] gives to a cluster of this project.
+pub(crate) fn is_folder_of(folder: &Path, project: &ComposeProject) -> bool {
+    folder.file_stem().is_some_and(|stem| *stem == *folder_name(Path::new(&project.file), None))
 }
 
 /// The existing folders of all projects, in order. Links are left out.

@@ -105,23 +105,46 @@ impl StoredRetention {
         StoredRetention { is_complete: self.is_complete, settings }
     }
 
-    /// For a folder that projects share: applies the settings of a compose file that could delete records of other projects
-    /// only to the topics that the file creates. Returns those settings. `explicit` are those of `--set`, which stay.
-    pub fn protect_existing_topics(&self, options: &mut ClusterOptions, explicit: &[KeyValueArg]) -> Vec<KeyValueArg> {
-        let mut withheld = Vec::new();
-        for setting in SETTINGS.iter().filter(|setting| setting.value_in(explicit).is_none()) {
+    /// The value under which the folder's records were kept so far.
+    fn earlier_value(&self, setting: &RetentionSetting) -> String {
+        if !self.is_complete && setting.name() == MAX_AGE.name() {
             // An earlier start may have kept its records for ever.
-            let is_max_age = setting.name() == MAX_AGE.name();
-            let earlier = if is_max_age { Some("-1".to_owned()) } else { self.settings.get(setting.name()).cloned() };
-            let earlier = earlier.unwrap_or_else(|| setting.default_value());
-            if let Some(value) = setting.value_in(&options.settings).filter(|value| deletes_more(value, &earlier)) {
-                withheld.extend(options.settings.extract_if(.., |one| setting.is_named_by(one)));
+            return "-1".to_owned();
+        }
+        self.settings.get(setting.name()).cloned().unwrap_or_else(|| setting.default_value())
+    }
+
+    /// The settings of a start that can delete records which the folder has kept so far.
+    pub(crate) fn find_deleting_settings(&self, options: &ClusterOptions) -> Vec<KeyValueArg> {
+        let deletes = |setting: &&RetentionSetting| {
+            setting.value_in(&options.settings).is_some_and(|value| deletes_more(&value, &self.earlier_value(setting)))
+        };
+        let deleting: Vec<&RetentionSetting> = SETTINGS.iter().filter(deletes).collect();
+        options.settings.iter().filter(|one| deleting.iter().any(|setting| setting.is_named_by(one))).cloned().collect()
+    }
+
+    /// For a folder that projects share: applies the settings of a file that could delete records of other projects
+    /// only to the topics that the file creates. Returns those settings. Those of `--set` stay.
+    pub(crate) fn protect_existing_topics(&self, options: &mut ClusterOptions) -> Vec<KeyValueArg> {
+        let mut explicit = options.settings.clone();
+        explicit.retain(|setting| !options.imported_keys.contains(&setting.key));
+
+        let mut withheld = Vec::new();
+        for setting in &SETTINGS {
+            let earlier = self.earlier_value(setting);
+            // A file's `log.retention.ms` takes precedence over `--set log.retention.hours`.
+            let explicit_value = setting.value_in(&explicit);
+            let imported_value =
+                setting.value_in(&options.settings).filter(|value| explicit_value.as_ref() != Some(value));
+            if let Some(value) = imported_value.filter(|value| deletes_more(value, &earlier)) {
+                withheld
+                    .extend(options.settings.extract_if(.., |one| setting.is_named_by(one) && !explicit.contains(one)));
                 for topic in &mut options.topics {
                     let key = setting.topic_name.filter(|key| topic.config.iter().all(|own| own.key != *key));
                     topic.config.extend(key.map(|key| KeyValueArg { key: key.to_owned(), value: value.clone() }));
                 }
             }
-            if is_max_age {
+            if !self.is_complete && setting.name() == MAX_AGE.name() && explicit_value.is_none() {
                 options.settings.push(KeyValueArg { key: setting.name().to_owned(), value: earlier });
             }
         }
@@ -161,12 +184,25 @@ mod tests {
     }
 
     #[test]
+    fn in_a_shared_folder_a_file_does_not_shorten_the_retention_of_set_by_another_unit() {
+        let settings = parse("log.retention.ms=1 log.retention.hours=-1");
+        let imported_keys = vec!["log.retention.ms".to_owned()];
+        let mut options = ClusterOptions { settings, imported_keys, ..ClusterOptions::default() };
+        StoredRetention::default().protect_existing_topics(&mut options);
+        assert_eq!(options.settings, parse("log.retention.hours=-1"));
+    }
+
+    #[test]
     fn in_a_shared_folder_a_file_shortens_only_the_retention_of_its_new_topics() {
         let settings = parse("log.retention.hours=1 log.retention.bytes=9 offsets.retention.minutes=99999");
-        let mut options =
-            ClusterOptions { settings, topics: vec![InitialTopic::default()], ..ClusterOptions::default() };
-        let withheld =
-            StoredRetention::default().protect_existing_topics(&mut options, &parse("log.retention.bytes=9"));
+        let imported_keys = ["log.retention.hours", "offsets.retention.minutes"].map(str::to_owned).to_vec();
+        let mut options = ClusterOptions {
+            settings,
+            imported_keys,
+            topics: vec![InitialTopic::default()],
+            ..ClusterOptions::default()
+        };
+        let withheld = StoredRetention::default().protect_existing_topics(&mut options);
         assert_eq!(withheld, parse("log.retention.hours=1"));
         assert_eq!(
             options.settings,

@@ -10,10 +10,8 @@ use crate::jwks;
 use crate::start_error::ClusterStartError;
 use crate::status::BrokerThreadLifecycleState;
 use crate::supervisor::Supervisor;
-use kafkarium_base::format::format_counted_noun;
 use kafkarium_cluster::execute::start_demo;
 use kafkarium_command::Command;
-use kafkarium_command::values::join_ids;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::ClusterOptions;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
@@ -126,51 +124,7 @@ impl LiveCluster {
 
     /// What differs from its options: first because of the data folder, then because of the settings.
     pub fn start_warnings(&self) -> Vec<String> {
-        // One difference in the nodes is enough, because all have the same remedy.
-        let other_brokers = self.other_brokers_warning();
-        let nodes = other_brokers.or_else(|| self.other_roles_warning()).or_else(|| self.fewer_voters_warning());
-        nodes.into_iter().chain(self.other_cluster_id_warning()).chain(self.inner.options.start_warnings()).collect()
-    }
-
-    fn other_cluster_id_warning(&self) -> Option<String> {
-        let own_id = &self.inner.config.cluster_id;
-        let wanted = self.inner.options.cluster_id.as_ref().filter(|id| *id != own_id)?;
-        Some(format!("the cluster in the data folder keeps its id {own_id}: {wanted} has no effect"))
-    }
-
-    fn other_brokers_warning(&self) -> Option<String> {
-        let ids = self.inner.broker_ids();
-        let wanted = &self.inner.options.broker_ids;
-        if wanted.is_empty() || ids == *wanted {
-            return None;
-        }
-
-        let ids = join_ids(&ids);
-        let wanted = join_ids(wanted);
-        Some(format!(
-            "the cluster in the data folder keeps its brokers {ids}: for {wanted}, use --data DIR or --ephemeral"
-        ))
-    }
-
-    fn other_roles_warning(&self) -> Option<String> {
-        let options = &self.inner.options;
-        let dedicated = self.inner.lock_manifest().controllers().len();
-        // A number of voters alone asks for no dedicated controller.
-        let wanted = options.dedicated_controllers.or(options.controllers.map(|_| 0));
-        let wanted = wanted.filter(|wanted| usize::from(*wanted) != dedicated)?;
-
-        let kept = format_counted_noun(dedicated, "dedicated controller");
-        Some(format!(
-            "the cluster in the data folder keeps its roles, with {kept}: for {wanted}, use --data DIR or --ephemeral"
-        ))
-    }
-
-    fn fewer_voters_warning(&self) -> Option<String> {
-        let voters = self.inner.lock_manifest().initial_voters().len();
-        let wanted = self.inner.options.controllers.filter(|wanted| usize::from(*wanted) > voters)?;
-        Some(format!(
-            "the cluster in the data folder keeps its quorum of {voters}: for {wanted} voters, use --data DIR or --ephemeral"
-        ))
+        self.inner.options.start_warnings()
     }
 
     /// `HOST:PORT,…` as a client wants it.

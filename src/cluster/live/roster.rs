@@ -9,6 +9,7 @@
 use kafkarium_base::prng::Prng;
 use kafkarium_command::racks::Racks;
 use kafkarium_config::options::{ClusterOptions, port_at};
+use kafkarium_config::owners::FolderOwners;
 use kafkarium_config::retention::StoredRetention;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_storage::durable_file;
@@ -64,6 +65,8 @@ struct StoredClusterRoster {
     voters: BTreeMap<i32, DirectoryId>,
     #[serde(default)]
     retention: StoredRetention,
+    #[serde(default)]
+    owners: FolderOwners,
 }
 
 impl StoredClusterRoster {
@@ -118,14 +121,18 @@ pub(crate) struct ClusterMembershipFile {
     path: Option<PathBuf>,
     contents: StoredClusterRoster,
     voters: BTreeMap<BrokerId, DirectoryId>,
+    /// Whether the file and its copy had `contents` when they were read.
+    is_stored: bool,
+    /// The brokers that the folder had before this start; empty for a new cluster.
+    earlier_brokers: Vec<BrokerId>,
 }
 
 impl ClusterMembershipFile {
     /// Reads the manifest of a folder, or creates one from the options. Ports are the options' if they name
-    /// some.
+    /// some. [`ClusterMembershipFile::record_start`] stores the result.
     ///
     /// # Errors
-    /// If the file cannot be read or written.
+    /// If the file cannot be read, or an interrupted wipe cannot be completed.
     pub(crate) fn open(
         folder: &Path,
         keeps_files: bool,
@@ -139,10 +146,9 @@ impl ClusterMembershipFile {
 
         let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
         let is_stored = found.as_ref() == Some(&contents) && durable_file::matches_backup(&path);
-        let mut manifest = ClusterMembershipFile { path: keeps_files.then_some(path), contents, voters };
-        if !is_stored {
-            manifest.save()?;
-        }
+        let earlier_brokers = found.iter().flat_map(|found| &found.brokers).map(|member| member.id).collect();
+        let path = keeps_files.then_some(path);
+        let mut manifest = ClusterMembershipFile { path, contents, voters, is_stored, earlier_brokers };
 
         // A marker shows that the replacement of a disk was interrupted.
         let members = manifest.contents.brokers.iter().chain(manifest.controllers()).map(|member| member.id);
@@ -188,16 +194,37 @@ impl ClusterMembershipFile {
         &self.contents.retention
     }
 
-    /// Stores those of this start.
+    /// The projects whose data the folder has.
+    pub(crate) fn owners(&self) -> &FolderOwners {
+        &self.contents.owners
+    }
+
+    /// The brokers that the folder had before this start; empty for a new cluster.
+    pub(crate) fn earlier_brokers(&self) -> &[BrokerId] {
+        &self.earlier_brokers
+    }
+
+    /// Stores the members, the retention and the owners of a start that can no longer be refused.
     ///
     /// # Errors
-    /// If they have changed, and the file cannot be written.
-    pub(crate) fn set_retention(&mut self, retention: StoredRetention) -> Result<(), ClusterManifestError> {
-        if self.contents.retention == retention {
-            return Ok(());
-        }
+    /// If more than the owners has changed, and the file cannot be written.
+    pub(crate) fn record_start(
+        &mut self,
+        retention: StoredRetention,
+        owners: FolderOwners,
+    ) -> Result<(), ClusterManifestError> {
+        let must_save = !self.is_stored || self.contents.retention != retention;
+        let has_other_owners = self.contents.owners != owners;
         self.contents.retention = retention;
-        self.save()
+        self.contents.owners = owners;
+
+        if must_save {
+            self.save()?;
+        } else if has_other_owners {
+            // A cluster has to start on a full disk, so that records can be deleted. A later start records the owner.
+            let _ = self.save();
+        }
+        Ok(())
     }
 
     /// Adds a broker.
@@ -287,17 +314,19 @@ fn default_ids(options: &ClusterOptions) -> Vec<BrokerId> {
     (1..=i32::from(options.brokers)).map(BrokerId).collect()
 }
 
-/// The brokers that a cluster lacks for the options. Where ids come from a compose file, only their number counts.
+/// The brokers to add, so that a cluster has as many as the options ask for. Only the number counts: a user may have removed a broker.
 fn missing_brokers(contents: &StoredClusterRoster, options: &ClusterOptions) -> Vec<BrokerId> {
     let is_missing =
         |id: &BrokerId| contents.brokers.iter().chain(&contents.controllers).all(|member| member.id != *id);
+    let wanted_count = if options.is_broker_count_default { 0 } else { usize::from(options.brokers) };
+    let count = wanted_count.saturating_sub(contents.brokers.len());
     if !contents.has_imported_ids && options.broker_ids.is_empty() {
-        return default_ids(options).into_iter().filter(is_missing).collect();
+        return default_ids(options).into_iter().filter(is_missing).take(count).collect();
     }
 
-    let count = usize::from(options.brokers).saturating_sub(contents.brokers.len());
     let named: Vec<BrokerId> = options.broker_ids.iter().copied().filter(is_missing).collect();
-    if named.len() == count && contents.has_imported_ids {
+    let counts_from_one = options.broker_ids == default_ids(options);
+    if named.len() == count && (contents.has_imported_ids || counts_from_one) {
         return named;
     }
 
@@ -326,6 +355,7 @@ fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster
         controllers,
         voters,
         retention: StoredRetention { is_complete: true, ..StoredRetention::default() },
+        owners: FolderOwners::none(),
     }
 }
 
@@ -343,24 +373,51 @@ fn format_cluster_id(id: uuid::Uuid) -> String {
 mod tests {
     use super::*;
 
+    fn start(
+        folder: &Path,
+        options: &ClusterOptions,
+        rng: &mut Prng,
+    ) -> Result<ClusterMembershipFile, ClusterManifestError> {
+        let mut manifest = ClusterMembershipFile::open(folder, true, options, rng)?;
+        manifest.record_start(manifest.retention().clone(), manifest.owners().clone())?;
+        Ok(manifest)
+    }
+
+    #[test]
+    fn only_a_start_that_asks_for_more_brokers_and_is_not_refused_adds_any() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut rng = Prng::new(1);
+        let with_brokers = |brokers| ClusterOptions { brokers, ..ClusterOptions::default() };
+        let ids =
+            |manifest: ClusterMembershipFile| manifest.brokers().iter().map(|member| member.id.0).collect::<Vec<_>>();
+
+        start(folder.path(), &with_brokers(1), &mut rng).expect("made");
+        ClusterMembershipFile::open(folder.path(), true, &with_brokers(5), &mut rng).expect("read, and then refused");
+        let without_number = ClusterOptions { is_broker_count_default: true, ..ClusterOptions::default() };
+        assert_eq!(ids(start(folder.path(), &without_number, &mut rng).expect("read")), [1]);
+
+        start(folder.path(), &with_brokers(4), &mut rng).expect("grown").remove(BrokerId(2)).expect("removed");
+        assert_eq!(ids(start(folder.path(), &with_brokers(3), &mut rng).expect("read")), [1, 3, 4]);
+    }
+
     #[test]
     fn the_same_cluster_comes_back_and_may_grow() {
         let folder = tempfile::tempdir().expect("a folder");
         let mut rng = Prng::new(1);
         let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
-        let mut first = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("made");
+        let mut first = start(folder.path(), &options, &mut rng).expect("made");
         first.set_port(BrokerId(2), 4_711);
-        let mut again = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("read");
+        let mut again = start(folder.path(), &options, &mut rng).expect("read");
         assert_eq!((again.contents.clone(), again.initial_voters().len()), (first.contents.clone(), 3));
         let directory = DirectoryId(rng.uuid());
         again.replace_disk(BrokerId(1), directory).expect("written");
         let options = ClusterOptions { brokers: 4, first_port: 9_092, ..options };
-        let grown = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("read");
+        let grown = start(folder.path(), &options, &mut rng).expect("read");
         assert_eq!(grown.brokers().iter().map(|member| member.port).collect::<Vec<_>>(), [9_092, 9_093, 9_094, 9_095]);
         assert_eq!((grown.brokers()[0].directory, grown.initial_voters().len()), (directory, 3));
         assert!(grown.brokers().iter().all(|member| member.rack.is_none()));
         let racks = |options: &ClusterOptions| {
-            let manifest = ClusterMembershipFile::open(folder.path(), true, options, &mut Prng::new(2)).expect("read");
+            let manifest = start(folder.path(), options, &mut Prng::new(2)).expect("read");
             manifest.brokers().iter().map(|member| member.rack.clone().unwrap_or_default()).collect::<String>()
         };
         assert_eq!(racks(&ClusterOptions { racks: "a,b,c".parse().ok(), ..options.clone() }), "abca");
@@ -375,7 +432,7 @@ mod tests {
             let broker_ids = ids.iter().copied().map(BrokerId).collect();
             let ports = vec![19_092, 29_092];
             let options = ClusterOptions { brokers, broker_ids, ports, ..ClusterOptions::default() };
-            let manifest = ClusterMembershipFile::open(folder, true, &options, &mut Prng::new(1)).expect("opened");
+            let manifest = start(folder, &options, &mut Prng::new(1)).expect("opened");
             manifest.brokers().iter().map(|member| (member.id.0, member.port)).collect::<Vec<_>>()
         };
         let [imported, own] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
@@ -391,8 +448,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let open = |log_dirs| {
             let options = ClusterOptions { log_dirs, ..ClusterOptions::default() };
-            ClusterMembershipFile::open(folder.path(), true, &options, &mut Prng::new(1))
-                .map(|manifest| manifest.log_dir_count())
+            start(folder.path(), &options, &mut Prng::new(1)).map(|manifest| manifest.log_dir_count())
         };
         let text = || std::fs::read_to_string(folder.path().join(MANIFEST_FILE)).expect("there");
         assert_eq!((open(None).expect("made"), text().contains("log_dirs")), (1, false), "the file is as before");
@@ -408,18 +464,18 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let mut rng = Prng::new(1);
         let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
-        let first = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("made");
+        let first = start(folder.path(), &options, &mut rng).expect("made");
         let store = broker_directory(folder.path(), BrokerId(1));
         std::fs::create_dir(&store).expect("made");
         DataFile::create(&wipe_marker_path(folder.path(), BrokerId(1))).expect("made");
-        let again = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("read");
+        let again = start(folder.path(), &options, &mut rng).expect("read");
         let directories = |manifest: &ClusterMembershipFile| {
             manifest.brokers().iter().map(|member| member.directory).collect::<Vec<_>>()
         };
         let old = directories(&first);
         let new = directories(&again);
         assert!(old[0] != new[0] && old[1..] == new[1..] && !store.exists());
-        let third = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("read");
+        let third = start(folder.path(), &options, &mut rng).expect("read");
         assert_eq!(directories(&third), new, "once");
     }
 

@@ -23,7 +23,7 @@ use crate::roster::{self, ClusterMembershipFile, ManifestBroker};
 use crate::socket_server::{SocketServer, login_frame_splitter};
 use crate::start_error::ClusterStartError;
 use crate::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
-use crate::{jwks, login, ports};
+use crate::{folder_differences, jwks, login, ports};
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::prng::Prng;
 use kafkarium_base::static_config::set_static_config;
@@ -142,7 +142,11 @@ impl Supervisor {
         // Without the id, the cluster is still found by its folder.
         let _ = data.record_cluster(manifest.cluster_id(), options.listen);
 
+        folder_differences::report(&manifest, &mut options);
+        options.brokers = u8::try_from(manifest.brokers().len()).unwrap_or(u8::MAX);
+        let owners = manifest.owners().admit(&mut options, manifest.retention(), data.folder());
         let retention = manifest.retention().apply(&mut options);
+
         let mut config = cluster_config(&options, &manifest)?;
         let security = ClusterSecrets::open(data.folder(), &options).map_err(ClusterStartError::Security)?;
         let token_key = security.as_ref().and_then(ClusterSecrets::token_key);
@@ -153,8 +157,8 @@ impl Supervisor {
         let authority = security.as_ref().map(ClusterSecrets::authority);
         let extra_listeners = ExtraListener::from_options(&options, &manifest.port_order(), authority);
         let (sockets, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
-        // Only now: a start that is refused must not change what the next one deletes.
-        manifest.set_retention(retention)?;
+        // Only now: a start that is refused must not add a broker, or change what the next one deletes.
+        manifest.record_start(retention, owners)?;
 
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)

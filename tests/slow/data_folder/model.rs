@@ -82,6 +82,8 @@ enum OfflineStep {
     RunInMemory,
     /// A compose project runs without `--data`, while the folder is the default one.
     RunOtherProject,
+    /// The same with the folder in `KAFKARIUM_DATA`, after which it tries to reset its data.
+    RunOtherProjectByVariable,
     RunDemo,
     /// The next start has none of the earlier settings.
     OmitSettings,
@@ -90,7 +92,7 @@ enum OfflineStep {
     Reset,
 }
 
-const STEPS: [Step; 22] = [
+const STEPS: [Step; 23] = [
     Step::Produce,
     Step::CommitOffset,
     Step::DeleteTopic,
@@ -109,6 +111,7 @@ const STEPS: [Step; 22] = [
     Step::Restart(OfflineStep::AddInitLine),
     Step::Restart(OfflineStep::RunInMemory),
     Step::Restart(OfflineStep::RunOtherProject),
+    Step::Restart(OfflineStep::RunOtherProjectByVariable),
     Step::Restart(OfflineStep::RunDemo),
     Step::Restart(OfflineStep::OmitSettings),
     Step::Restart(OfflineStep::CompactOnFullDisk),
@@ -304,6 +307,7 @@ impl FolderRun {
                 write_project(self.server.folder(), "other", "KAFKA_LOG_RETENTION_HOURS: 1");
                 run_project(self.server.folder(), "other", "produce orders --value other");
             }
+            OfflineStep::RunOtherProjectByVariable => self.run_project_by_variable(),
             OfflineStep::RunDemo => self.run_demo(),
             OfflineStep::OmitSettings => {}
             OfflineStep::CompactOnFullDisk => self.compact_on_full_disk(),
@@ -315,6 +319,25 @@ impl FolderRun {
                 self.init_lines.clear();
             }
         }
+    }
+
+    fn run_project_by_variable(&self) {
+        let home = self.server.folder();
+        let short_retention = "KAFKA_LOG_RETENTION_HOURS: 1\n      KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS: 50";
+        write_project(home, "guest", short_retention);
+        let command = || {
+            let mut command = kafkarium_command(home);
+            command.env("KAFKARIUM_DATA", "data");
+            command
+        };
+
+        let lines = "wait under-replicated = 0 --within 60s\nconfig describe broker 1 --all\n";
+        let output = run_with_input(command().args(["up", "--plain", "--compose=guest"]).args(tolerant_flags()), lines);
+        let is_withheld = String::from_utf8_lossy(&output.stdout).contains("log.retention.hours = 168");
+        assert!(output.status.success() && is_withheld, "{output:?}");
+
+        let output = run_with_input(command().args(["data", "reset", "--yes", "--compose=guest"]), "");
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
     }
 
     /// Opens the console as the README does, and deletes the topics that the demo has created.

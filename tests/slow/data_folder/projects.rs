@@ -1,4 +1,4 @@
-//! Compose projects in the default folder of an earlier version.
+//! Compose projects on existing data: of an earlier version, or of an earlier state of their file.
 
 use crate::support::projects::{run, run_project, write_project};
 use serde_json::Value;
@@ -26,4 +26,26 @@ fn the_default_folder_of_an_earlier_version_stays_shared_and_keeps_its_records()
     assert!(run(home, "data reset --yes --compose shop", "").1.contains("without --compose"));
     assert_eq!(run(home, "data reset --yes", "").0, 0);
     assert!(run_project(home, "shop", "status").contains("compose-projects/shop-"));
+}
+
+#[test]
+fn a_start_names_what_an_edited_file_does_not_change() {
+    let temporary = tempfile::tempdir().expect("a folder");
+    let home = temporary.path();
+    let start = |topics: &str| {
+        write_project(home, "shop", &format!("KAFKA_CREATE_TOPICS: '{topics}'"));
+        run_project(home, "shop --data data", "status")
+    };
+    assert!(start("orders:1:3:compact").contains("orders is created: 1 partition, 1 replica"));
+    let unchanged = start("orders:1:3:compact");
+    assert!(!unchanged.contains("warning") && !unchanged.contains("created"), "{unchanged}");
+
+    let edited = start("orders:2:1");
+    for remedy in ["topics alter orders --partitions 2", "config alter topic orders --delete cleanup.policy"] {
+        assert!(edited.contains(remedy), "{edited}");
+    }
+
+    write_project(home, "logs", "");
+    assert_eq!(run(home, "data reset --yes --data data --compose logs", "").0, 2);
+    assert_eq!(run(home, "data reset --yes --data data --compose shop", "").0, 0);
 }

@@ -48,8 +48,8 @@ type SecuritySettings = BTreeMap<String, BrokerSetting>;
 
 /// Applies all settings about listeners.
 pub(super) fn apply(options: &mut ClusterOptions, settings: &mut BrokerSettings) {
-    let is_of_compose = settings.nodes.is_some();
-    let is_imported = settings.has_imported_listeners() || is_of_compose;
+    let has_all_nodes = settings.nodes.is_some();
+    let is_imported = settings.has_imported_listeners() || has_all_nodes;
     let controllers = settings.take(CONTROLLER_NAMES).map(|names| names.value.to_ascii_uppercase());
     let mut portless: Vec<&str> = split_list(controllers.as_deref().unwrap_or_default()).collect();
     let declared = settings.listener_names();
@@ -66,7 +66,7 @@ pub(super) fn apply(options: &mut ClusterOptions, settings: &mut BrokerSettings)
     options.listeners.extend(configured.into_iter().flatten());
     apply_security(options, settings, &portless);
     if has_own_listeners {
-        if is_imported && !is_of_compose {
+        if is_imported && !has_all_nodes {
             // The image's command has it, and its ports would collide with those of the settings.
             options.advertised_listener = None;
         }
@@ -84,7 +84,11 @@ fn configure_published(
 ) -> Vec<ExtraListenerOptions> {
     let [listeners, advertised, protocols] = [LISTENERS, ADVERTISED, PROTOCOLS].map(|key| settings.take(key));
     for list in [listeners, advertised].iter().flatten().filter(|list| !list.is_imported()) {
-        settings.refuse(list, "the compose file decides the ports: set its variable, as in --set KAFKA_LISTENERS=…");
+        let reason = match options.project {
+            Some(_) => "the compose file decides the ports: set its variable, as in --set KAFKA_LISTENERS=…",
+            None => "the files of --config decide the ports: change it there",
+        };
+        settings.refuse(list, reason);
     }
     let configure = |PublishedListener { name, host, ports }| {
         let protocol = listener_protocol(&name, protocols.as_ref().map(|map| map.value.as_str()));
@@ -326,7 +330,7 @@ fn take_prefixed(
         };
         let key = MECHANISM_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix)).unwrap_or(key);
         if portless.contains(&name.as_str()) {
-            settings.ignore_because(&setting, "its listener has no port here");
+            settings.note_unneeded(&setting);
         } else if key == CLIENT_AUTH || key == MECHANISMS || is_store_key(key) {
             own.entry(name.clone()).or_default().insert(key.to_owned(), setting);
         } else if key == "sasl.jaas.config" {

@@ -1,13 +1,14 @@
 //! Kafka's broker settings from a `server.properties`, from the variables of its container images, and from `--set`.
 //!
 //! Kafka's settings describe one node. All brokers are in one process here, so they describe broker 1, and the others get
-//! the next ports.
+//! the next ports, unless there is a file for each node.
 //!
-//! Invariants: each setting is applied, listed as one without effect, or refused. One error has all refusals. No message
+//! Invariants: each setting but those for ZooKeeper is applied, listed as one without effect, or refused. One error has all refusals. No message
 //! contains a value that may be secret.
 //!
 //! Not here: the meaning of the settings that the engine reads (`engine/controller/static_config.rs`).
 
+mod files;
 mod listeners;
 mod logins;
 mod nodes;
@@ -16,6 +17,7 @@ mod settings;
 mod tests;
 mod variables;
 
+pub use files::read_config_files;
 pub use nodes::{ClusterNodes, DeclaredListener, PublishedListener};
 pub use settings::{BrokerSettings, SettingsError};
 pub use variables::{ContainerFiles, unused_variables_warning};
@@ -64,6 +66,9 @@ const REPLICATION_FACTORS: [&str; 4] = [
 /// The authorizers of clusters with ZooKeeper, which have the rules of the standard one.
 const ZOOKEEPER_AUTHORIZERS: [&str; 2] =
     ["kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"];
+/// The prefixes of names that configure what surrounds a broker of Kafka: its JVM, its image, ZooKeeper, or a vendor's additions.
+const ENVIRONMENT_PREFIXES: &str = "broker.id.generation confluent. controller.password controller.user daemon. debug enable.kraft gc.log heap.opts \
+    home inter.broker. jmx. jvm. kraft. log.message.format. log4j opts reserved.broker. rest. schema.registry. tools.log4j version zookeeper.";
 /// The longest cluster id. Kafka's own have 22 characters.
 const CLUSTER_ID_LENGTH_MAX: usize = 64;
 
@@ -76,7 +81,7 @@ pub fn apply_own_settings(options: ClusterOptions) -> Result<ClusterOptions, Set
 }
 
 /// Applies the settings of a file and of variables, and over them those in `options.settings`. The result keeps only the
-/// settings for the engine there, and has a warning that lists those without effect.
+/// settings for the engine there, and lists those without effect.
 ///
 /// # Errors
 /// All settings that cannot work.
@@ -92,10 +97,13 @@ pub fn apply_settings(
     listeners::apply(&mut options, &mut settings);
     let mut scratch = ClusterConfig::for_timing(options.timing, "", usize::from(options.brokers));
     for setting in settings.take_all() {
-        options.settings.extend(check_engine_setting(setting, &mut scratch, &mut settings));
+        let is_imported = setting.is_imported();
+        let Some(setting) = check_engine_setting(setting, &mut scratch, &mut settings) else { continue };
+        options.imported_keys.extend(is_imported.then(|| setting.key.clone()));
+        options.settings.push(setting);
     }
     logins::check_provisioning(&options, &scratch, &mut settings);
-    options.warnings.extend(settings.finish()?);
+    settings.finish(&mut options)?;
     Ok(options)
 }
 
@@ -157,7 +165,7 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
         }
     }
     for folder in ["log.dirs", "log.dir", "metadata.log.dir"].map(|name| settings.take(name)).into_iter().flatten() {
-        settings.ignore_because(&folder, "use --data");
+        settings.note_unneeded(&folder);
     }
     if let Some(id) = settings.take("cluster.id") {
         let text = id.value.trim();
@@ -172,7 +180,7 @@ fn apply_node_settings(options: &mut ClusterOptions, settings: &mut BrokerSettin
     if let Some(protocols) = settings.take("group.coordinator.rebalance.protocols")
         && !["classic", "consumer", "streams"].iter().all(|name| split_list(&protocols.value).any(|one| one == *name))
     {
-        settings.ignore_because(&protocols, "all protocols are on");
+        settings.note_unneeded(&protocols);
     }
 }
 
@@ -248,15 +256,23 @@ fn check_engine_setting(
         }
         Err(StaticConfigError::NoEffect { .. }) => settings.ignore(&setting),
         // Kafka starts with unknown settings too. Files and variables have those of other versions, vendors and programs.
+        Err(StaticConfigError::UnknownName { .. }) if setting.is_imported() && is_of_environment(&setting.key) => {
+            settings.note_unneeded(&setting);
+        }
         Err(StaticConfigError::UnknownName { nearest, .. }) if setting.is_imported() => {
             match nearest.filter(|name| is_misspelling(&setting.key, name)) {
                 Some(name) => settings.ignore_because(&setting, &format!("did you mean {name}?")),
-                None => settings.ignore(&setting),
+                None => settings.ignore_because(&setting, "unknown"),
             }
         }
         Err(error) => settings.refuse(&setting, error),
     }
     None
+}
+
+/// Whether a name that Kafka 4 does not have is one of Java, an image, a vendor or an earlier Kafka, and so no typo.
+fn is_of_environment(key: &str) -> bool {
+    ENVIRONMENT_PREFIXES.split(' ').any(|prefix| key.starts_with(prefix))
 }
 
 /// Whether an unknown name is close enough to a known one to suggest it, in a list of names of other programs.

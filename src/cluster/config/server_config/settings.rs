@@ -1,6 +1,7 @@
 //! A list of broker settings with their origins, and the report of those that are not applied.
 
 use super::nodes::ClusterNodes;
+use crate::options::ClusterOptions;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_net::client_config::read_properties_file;
 use std::fmt::{self, Display};
@@ -66,11 +67,13 @@ impl Display for SettingsError {
 impl std::error::Error for SettingsError {}
 
 /// The settings of a broker that are not applied yet. A later setting replaces an earlier one of its name.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct BrokerSettings {
     pending: Vec<BrokerSetting>,
-    /// The names of those without effect, some with a remark.
+    /// The names of those without effect that a user may have to act on, some with a remark.
     ignored: Vec<String>,
+    /// The names of those without effect that no client misses, such as the number of threads.
+    unneeded: Vec<String>,
     refused: Vec<String>,
     /// The folder of the file, for relative paths in it.
     pub(super) folder: PathBuf,
@@ -90,6 +93,14 @@ impl BrokerSettings {
         }
         self.folder = path.parent().map(Path::to_owned).unwrap_or_default();
         Ok(())
+    }
+
+    /// Adds the settings of another file.
+    pub(super) fn extend(&mut self, other: &BrokerSettings) {
+        for setting in &other.pending {
+            self.add(setting.clone());
+        }
+        self.folder.clone_from(&other.folder);
     }
 
     /// Adds a setting that the user has written somewhere else. Messages call it `source`.
@@ -160,9 +171,29 @@ impl BrokerSettings {
         std::mem::take(&mut self.pending)
     }
 
-    /// Lists a setting as one without effect.
+    /// Lists a setting as one without effect. That is a warning if the user may rely on it for security.
     pub(super) fn ignore(&mut self, setting: &BrokerSetting) {
-        self.ignore_name(setting, setting.written_name().to_owned());
+        let has_any = |parts: &[&str]| parts.iter().any(|part| setting.key.contains(part));
+        // Nodes exchange messages without sockets, so nothing between them needs to be secured.
+        let is_for_security =
+            has_any(&["sasl.", "security.", "ssl."]) && !has_any(&["inter.broker", "controller", "zookeeper"]);
+        if is_for_security {
+            self.ignore_name(setting, setting.written_name().to_owned());
+        } else {
+            self.note_unneeded(setting);
+        }
+    }
+
+    /// Lists a setting without effect that needs no action. One of `--set` is a warning all the same: it was typed for this program.
+    pub(super) fn note_unneeded(&mut self, setting: &BrokerSetting) {
+        let name = setting.written_name().to_owned();
+        match setting.origin {
+            SettingOrigin::Option => self.ignore_name(setting, name),
+            SettingOrigin::Default => {}
+            // The metadata quorum does ZooKeeper's work.
+            _ if setting.key.starts_with("zookeeper.") => {}
+            _ => self.unneeded.push(name),
+        }
     }
 
     pub(super) fn ignore_because(&mut self, setting: &BrokerSetting, remark: &str) {
@@ -187,13 +218,19 @@ impl BrokerSettings {
         }
     }
 
-    /// Returns the warning about settings without effect, if there are any.
-    pub(super) fn finish(mut self) -> Result<Option<String>, SettingsError> {
+    /// Adds the settings without effect to the options' warnings and notices, or returns the refusals.
+    pub(super) fn finish(self, options: &mut ClusterOptions) -> Result<(), SettingsError> {
         if !self.refused.is_empty() {
             return Err(SettingsError(self.refused));
         }
-        self.ignored.sort();
-        Ok((!self.ignored.is_empty())
-            .then(|| format!("these settings have no effect here: {}", self.ignored.join(", "))))
+
+        let list = |heading: &str, mut names: Vec<String>| {
+            names.sort();
+            names.dedup();
+            (!names.is_empty()).then(|| format!("{heading}: {}", names.join(", ")))
+        };
+        options.warnings.extend(list("these settings have no effect here", self.ignored));
+        options.notices.extend(list("not needed, and of no effect here", self.unneeded));
+        Ok(())
     }
 }

@@ -152,8 +152,13 @@ fn the_variables_of_one_node_start_one_broker_and_list_what_has_no_effect() {
     );
     assert_eq!(
         options.warnings,
-        ["these settings have no effect here: KAFKA_HEAP_OPTS, KAFKA_LOG_DIRS (use --data), KAFKA_NUM_IO_THREADS, \
-          KAFKA_NUM_PARTITON (did you mean num.partitions?), KAFKA_SSL_KEY_PASSWORD"]
+        [
+            "these settings have no effect here: KAFKA_NUM_PARTITON (did you mean num.partitions?), KAFKA_SSL_KEY_PASSWORD"
+        ]
+    );
+    assert_eq!(
+        options.notices,
+        ["not needed, and of no effect here: KAFKA_HEAP_OPTS, KAFKA_LOG_DIRS, KAFKA_NUM_IO_THREADS"]
     );
 }
 
@@ -321,4 +326,51 @@ fn only_bitnami_requires_client_certificates_by_default() {
     assert_eq!(client_auth(&["KAFKA_CFG_LISTENERS=SSL://:9093"]), SslClientAuth::Required);
     assert_eq!(client_auth(&["KAFKA_CFG_LISTENERS=SSL://:9093", "KAFKA_TLS_CLIENT_AUTH=none"]), SslClientAuth::None);
     assert_eq!(client_auth(&["KAFKA_LISTENERS=SSL://:9093"]), SslClientAuth::None);
+}
+
+/// Applies files with these contents, as `--config` does.
+fn apply_files(contents: &[&str]) -> Result<ClusterOptions, String> {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut paths = Vec::new();
+    for (index, content) in contents.iter().enumerate() {
+        paths.push(folder.path().join(format!("{index}.properties")));
+        fs::write(&paths[index], content.replace(' ', "\n")).expect("written");
+    }
+    let mut options = ClusterOptions::default();
+    let settings = read_config_files(&paths, |_| {}, &mut options)?;
+    options.brokers = implied_broker_count(&settings).unwrap_or(3);
+    let options = apply_settings(options, settings).map_err(|error| error.to_string())?;
+    options.validate().map(|()| options)
+}
+
+#[test]
+fn files_with_different_ids_are_different_nodes_and_one_without_an_id_is_for_all() {
+    let options = apply_files(&[
+        "num.partitions=4",
+        "node.id=5 process.roles=broker listeners=PLAINTEXT://:19097 broker.rack=b",
+        "node.id=0 process.roles=broker broker.rack=a",
+        "node.id=9 process.roles=controller listeners=CONTROLLER://:9093",
+    ])
+    .expect("fine");
+    assert_eq!((options.broker_ids.iter().map(|id| id.0).collect(), options.ports), (vec![0, 5], vec![9_092, 19_097]));
+    assert_eq!((options.dedicated_controllers, options.racks), (Some(1), "a,b".parse().ok()));
+    assert_eq!(
+        (options.settings, options.warnings),
+        (vec!["num.partitions=4".parse().expect("a setting")], Vec::new())
+    );
+}
+
+#[test]
+fn what_the_cluster_does_not_take_from_a_file_is_named() {
+    for (files, expected) in [
+        (["broker.id=1", "broker.id=2"], "PLAINTEXT is advertised as localhost:9093"),
+        (["broker.id=1", "broker.id=2 port=1 num.partitions=2"], "and not its own: num.partitions"),
+        (["broker.id=1", "broker.id=2 listeners=PLAINTEXT://:1,SSL://:2"], "the port 2 of SSL is not opened"),
+        (["listeners=PLAINTEXT://:1", "listeners=PLAINTEXT://:11"], "each file needs another node.id"),
+    ] {
+        let warnings = apply_files(&files).expect("fine").warnings.concat();
+        assert!(warnings.contains(expected), "{warnings}");
+    }
+    let controllers = ["node.id=1 process.roles=controller", "node.id=2 process.roles=controller"];
+    assert!(apply_files(&controllers).is_err_and(|reason| reason.contains("add the file of a broker")));
 }

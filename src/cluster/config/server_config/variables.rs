@@ -203,8 +203,8 @@ impl BrokerSettings {
     fn add_java_options(&mut self, setting: BrokerSetting, files: &ContainerFiles) {
         let options: Vec<&str> = setting.value.split_whitespace().collect();
         let file = options.iter().find_map(|option| option.strip_prefix(JAAS_FILE_OPTION));
-        if file.is_none() || options.len() > 1 {
-            self.ignore_because(&setting, "except for a JAAS file");
+        if file.is_none() {
+            self.note_unneeded(&setting);
         }
         let Some(path) = file.map(|path| path.trim_matches(['"', '\''])) else { return };
         match files.resolve(path).map(|path| path.display().to_string()) {
