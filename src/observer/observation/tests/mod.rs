@@ -428,7 +428,14 @@ fn a_broker_that_comes_back_catches_up_until_it_is_in_sync() {
         let row = view.rows.rows.iter().find(|row| row.name.partition == 1).expect("it is in view").clone();
         row.replicas.into_iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned")
     };
-    assert_eq!((bar(&view).role, bar(&view).behind), (kafkarium_view::ReplicaSyncStatus::CatchingUp, 50));
+    // Only a log that grows proves that it reaches its leader.
+    assert_eq!((bar(&view).role, bar(&view).behind), (kafkarium_view::ReplicaSyncStatus::OutOfSync, 50));
+    host.ends.insert((broker_id(2), orders(1)), 20);
+    host.advance(100);
+    host.report_snapshots();
+    let view = host.view();
+    assert_eq!((bar(&view).role, bar(&view).behind), (kafkarium_view::ReplicaSyncStatus::CatchingUp, 30));
+
     for number in 0..6 {
         host.ends.insert((broker_id(2), orders(number)), 50);
         host.change(orders(number), |state| state.isr.push(broker_id(2)));
