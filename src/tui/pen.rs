@@ -103,8 +103,16 @@ fn kept_byte_len(text: &str, cells: u16) -> Option<usize> {
         return Some(room);
     }
 
+    // A word with a hyphen is one word too.
+    let mut kept = text[..start].trim_end();
+    let is_at_hyphen = kept.ends_with('-') || text[kept.len()..].starts_with('-');
+    if let Some((before, _)) =
+        kept.rsplit_once(' ').filter(|(before, _)| is_at_hyphen && before.contains(char::is_alphanumeric))
+    {
+        kept = before.trim_end();
+    }
+
     // A number without its unit would mislead.
-    let kept = text[..start].trim_end();
     let next = text[kept.len()..].trim_start().split_word_bounds().next().unwrap_or_default();
     match kept.split_word_bound_indices().next_back() {
         Some((number_start, last)) if is_number(last) && UNITS.contains(&next) => {
@@ -492,6 +500,7 @@ mod tests {
             ("another leads its partition", 19, "another leads its…"),
             ("lag 12,345 records", 9, "lag…"),
             ("12,345", 5, "…"),
+            ("is under-replicated", 12, "is…"),
             ("loses 50 %", 9, "loses…"),
             ("takes 300 ms now", 11, "takes…"),
             ("takes 300 ms now", 13, "takes 300 ms…"),

@@ -260,7 +260,7 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
     let count = format_count(user_partition_counts(view, card).0.into());
     let x = pen.draw_text(row.x, row.y, row.width, &format!("leads {count}"), dim) + 1;
     let rate = match card.bytes_in_per_s {
-        Some(bytes) if row.width < WIDE_STATUS_CELLS => format!("{}B", format_bytes_narrow(bytes)),
+        Some(bytes) if row.width < WIDE_STATUS_CELLS => format_bytes(bytes).replace(' ', ""),
         Some(bytes) => format_bytes(bytes),
         None => format!("{} rec", format_lag(card.records_in_per_s)),
     };

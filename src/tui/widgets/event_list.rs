@@ -96,11 +96,16 @@ fn join_fitting(texts: &[String], cells: u16) -> String {
     (2..=texts.len()).rev().map(join).find(|joined| width(joined) <= cells).unwrap_or_else(|| join(1))
 }
 
+/// Whether an event is a stall that is over. A busy machine has many short ones.
+pub(crate) fn is_past_stall(event: &TimelineEvent) -> bool {
+    event.kind == TimelineEventKind::HighWatermarkStalled && !event.ongoing
+}
+
 /// Whether an event would only crowd out others: a stall that is over, or one that the events of these later lines replace.
 fn is_outdated(event: &TimelineEvent, later: &[EventLine<'_>]) -> bool {
     let mut of_same_kind = later.iter().map(EventLine::newest).filter(|other| other.kind == event.kind);
     match event.kind {
-        TimelineEventKind::HighWatermarkStalled => !event.ongoing,
+        _ if is_past_stall(event) => true,
         // Each report of a loss has the total so far.
         TimelineEventKind::RecordsLost => of_same_kind.any(|other| other.partition == event.partition),
         // Without a majority, a voter becomes a candidate again and again.
@@ -145,8 +150,9 @@ pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, selected: 
     let theme = pen.theme;
     let cells = area.width.saturating_sub(2);
     let lines = lines(view, area, selected);
-    if lines.is_empty() && !area.is_empty() && view.timeline.events.is_empty() {
-        let text = format!("There are no events in these {}.", format_round_duration(view.timeline.window_ms));
+    if lines.is_empty() && !area.is_empty() && view.timeline.end_ms <= view.at_ms {
+        let text =
+            format!("There were no notable events in the last {}.", format_round_duration(view.timeline.window_ms));
         pen.draw_text(area.x + 1, area.y, cells, &text, theme.fg(ColorRole::Faint));
     }
 

@@ -198,7 +198,8 @@ fn draw_axis(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, axis: TimeAxis, i
     let label = format!("−{}", format_round_duration(axis.window_ms));
     let label_style = theme.fg(if is_focused { ColorRole::Focus } else { ColorRole::Faint });
     pen.draw_repeated_glyph(axis.x, row.y, axis.width(), "─", theme.fg(ColorRole::Line));
-    for column in view.timeline.events.iter().filter_map(|event| axis.column_of(event.at_ms)) {
+    let events = view.timeline.events.iter().filter(|event| !event_list::is_past_stall(event));
+    for column in events.filter_map(|event| axis.column_of(event.at_ms)) {
         pen.draw_text(column, row.y, 1, "┴", theme.fg(ColorRole::Dim));
     }
     pen.draw_text_right(row.x, axis.x, row.y, &format!("{label} "), label_style);

@@ -359,8 +359,10 @@ fn prefer_main_demo_topic(model: &mut Model) {
     }
 }
 
-/// Keeps the topic of the selected partition expanded. It stays so while it is visible, so that no row moves when the selection leaves it.
+/// Keeps the topic of the selected partition expanded. It stays so when the selection leaves it, so that no row moves, until another
+/// selected topic needs its rows.
 fn keep_selected_topic_open(model: &mut Model) {
+    let is_overfull = model.view.rows.total > table_capacity(model);
     let cluster = &mut model.cluster;
     // A search expands every topic that it finds.
     if model.screen != Screen::Cluster || !cluster.list.active_filter().is_empty() {
@@ -368,6 +370,10 @@ fn keep_selected_topic_open(model: &mut Model) {
     }
     cluster.visited_topics.retain(|topic| model.view.rows.rows.iter().any(|row| row.name.topic == *topic));
     if let Some(name) = cluster.list.selected.as_ref().filter(|name| !name.is_all_of_topic() && !name.is_internal()) {
+        if is_overfull && cluster.visited_topics.iter().any(|topic| *topic != name.topic) {
+            cluster.visited_topics.clear();
+            cluster.list.is_index_pending = true;
+        }
         cluster.visited_topics.insert(Arc::clone(&name.topic));
     }
 }
