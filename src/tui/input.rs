@@ -1,4 +1,4 @@
-//! Keys and mouse events, without a terminal library. The names are those of crossterm, from which `terminal` converts them.
+//! Keys and mouse events, without a terminal library. The names are those of crossterm.
 
 /// A key that was pressed, or that repeats.
 #[derive(Debug, Clone, Copy)]

@@ -9,6 +9,7 @@
 
 pub mod animation;
 mod asciicast;
+mod decoder;
 mod events;
 mod recording;
 pub mod run;
@@ -24,10 +25,9 @@ use crossterm::terminal::{
     BeginSynchronizedUpdate, EndSynchronizedUpdate, EnterAlternateScreen, LeaveAlternateScreen, disable_raw_mode,
     enable_raw_mode,
 };
+use decoder::TerminalEvent;
 use kafkarium_base::panics::is_expected;
 use kafkarium_text::escape;
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
 use std::io::{self, Write};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -189,82 +189,29 @@ pub fn probe_features(timeout: Duration) -> TerminalFeatures {
     if write!(out, "\x1b]11;?\x07\x1b[H◆\x1b[6n").and_then(|()| out.flush()).is_err() {
         return TerminalFeatures::default();
     }
-    let stdin = io::stdin();
-    let mut response = Vec::new();
+    events::expect_response();
+
     let mut result = TerminalFeatures::default();
-    while let Some(left) = timeout.checked_sub(started.elapsed()) {
-        let limit = Timespec { tv_sec: left.as_secs().cast_signed(), tv_nsec: left.subsec_nanos().into() };
-        let mut fds = [PollFd::new(&stdin, PollFlags::IN)];
-        if !matches!(poll(&mut fds, Some(&limit)), Ok(1)) {
-            break;
-        }
-        let mut bytes = [0; 256];
-        match rustix::io::read(&stdin, &mut bytes) {
-            Ok(count) if count > 0 => response.extend_from_slice(&bytes[..count]),
-            _ => break,
-        }
-        if let Some(column) = parse_cursor_column(&response) {
-            result.wide_glyphs = column >= 3;
-            result.latency_ms = Some(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
-            break;
+    while result.latency_ms.is_none()
+        && let Some(left) = timeout.checked_sub(started.elapsed())
+        && let Ok(events) = events::read(left)
+    {
+        for event in events {
+            match event {
+                TerminalEvent::Background { is_light } => result.is_light = Some(is_light),
+                TerminalEvent::CursorColumn(column) => {
+                    result.wide_glyphs = column >= 3;
+                    result.latency_ms = Some(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
+                }
+                // The user has not seen the page yet.
+                TerminalEvent::Key(_) | TerminalEvent::Mouse(_) | TerminalEvent::Paste(_) => {}
+            }
         }
     }
-    result.is_light = parse_is_light_background(&response);
+
     // The first frame would not erase the symbol, because it does not know about it.
     let _ = write!(out, "\x1b[H\x1b[2K").and_then(|()| out.flush());
     result
-}
-
-/// Waits for input. True if there is an event to read.
-///
-/// The event library hangs when it reads from a closed terminal, so the terminal is checked first.
-///
-/// # Errors
-/// `BrokenPipe` if the terminal is gone, and other errors of `poll`.
-fn wait_for_input(limit: Duration) -> io::Result<bool> {
-    let stdin = io::stdin();
-    let limit = Timespec { tv_sec: limit.as_secs().cast_signed(), tv_nsec: limit.subsec_nanos().into() };
-    let mut fds = [PollFd::new(&stdin, PollFlags::IN)];
-    match poll(&mut fds, Some(&limit)) {
-        // A signal: the terminal may have a new size.
-        Ok(_) | Err(rustix::io::Errno::INTR) => {}
-        Err(error) => return Err(error.into()),
-    }
-    if fds[0].revents().intersects(PollFlags::HUP | PollFlags::ERR | PollFlags::NVAL) {
-        return Err(io::ErrorKind::BrokenPipe.into());
-    }
-    let is_any = crossterm::event::poll(Duration::ZERO)?;
-    if is_any || !fds[0].revents().contains(PollFlags::IN) {
-        return Ok(is_any);
-    }
-    // If a key and a new size arrive together, the event library forgets one of them until the next input. Setting the
-    // terminal's attributes makes the kernel report its input again.
-    tcsetattr(&stdin, OptionalActions::Now, &tcgetattr(&stdin)?)?;
-    crossterm::event::poll(Duration::ZERO)
-}
-
-/// The column of `ESC [ row ; column R`.
-fn parse_cursor_column(response: &[u8]) -> Option<u16> {
-    let text = String::from_utf8_lossy(response);
-    text.split("\x1b[").skip(1).find_map(|part| {
-        let (numbers, _) = part.split_once('R')?;
-        let (_, column) = numbers.split_once(';')?;
-        column.parse().ok()
-    })
-}
-
-/// The brightness of `ESC ] 11 ; rgb : RRRR / GGGG / BBBB`.
-fn parse_is_light_background(response: &[u8]) -> Option<bool> {
-    let text = String::from_utf8_lossy(response);
-    let (_, rest) = text.split_once("]11;rgb:")?;
-    let mut channels = rest.split(['/', '\x07', '\x1b']).take(3).map(|channel| {
-        let digits = channel.get(..2).unwrap_or(channel);
-        u32::from_str_radix(digits, 16).ok()
-    });
-    let red = channels.next()??;
-    let green = channels.next()??;
-    let blue = channels.next()??;
-    Some(2_126 * red + 7_152 * green + 722 * blue > 10_000 * 128)
 }
 
 /// A signal for the console.
@@ -276,6 +223,8 @@ enum UnixSignal {
     HangUp,
     /// SIGCONT: the process continues after a stop; the terminal may be in any state.
     Continue,
+    /// SIGWINCH: the terminal has a new size.
+    Resize,
 }
 
 /// Signals on a channel.
@@ -287,6 +236,7 @@ fn listen_for_signals() -> io::Result<Receiver<UnixSignal>> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut hang_up = signal(SignalKind::hangup())?;
+    let mut resize = signal(SignalKind::window_change())?;
     // 18 is SIGCONT on Linux, 19 on macOS and the BSDs.
     let number = if cfg!(target_os = "linux") { 18 } else { 19 };
     let mut resume = signal(SignalKind::from_raw(number))?;
@@ -299,6 +249,7 @@ fn listen_for_signals() -> io::Result<Receiver<UnixSignal>> {
                     _ = interrupt.recv() => UnixSignal::Terminate,
                     _ = hang_up.recv() => UnixSignal::HangUp,
                     _ = resume.recv() => UnixSignal::Continue,
+                    _ = resize.recv() => UnixSignal::Resize,
                 };
                 if send.send(signal).is_err() {
                     return;
@@ -319,15 +270,6 @@ fn suspend_process() {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn responses_are_found_among_other_bytes() {
-        assert_eq!(parse_cursor_column(b"x\x1b]11;rgb:ffff/ffff/ffff\x07\x1b[3;2R"), Some(2));
-        assert_eq!(parse_cursor_column(b"\x1b[A"), None);
-        assert_eq!(parse_is_light_background(b"\x1b]11;rgb:ffff/ffff/e0e0\x1b\\"), Some(true));
-        assert_eq!(parse_is_light_background(b"\x1b]11;rgb:0e0e/1313/1b1b\x07"), Some(false));
-        assert_eq!(parse_is_light_background(b"\x1b]11;rgb:zz"), None);
-    }
 
     #[test]
     fn only_where_there_is_a_clipboard_something_is_copied() {

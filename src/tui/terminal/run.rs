@@ -5,13 +5,14 @@
 //!
 //! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing (`draw`).
 
+use super::decoder::TerminalEvent;
 use super::recording::{ScreenRecording, TeeStdout, TerminalOutputCapture};
 use super::saving;
 use super::{events, scores};
 use crate::draw::{downgrade_for_terminal, draw_console};
 use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
 use crate::headline::sentence::HeadlineSeverity;
-use crate::input::{KeyCode, KeyEvent, KeyModifiers};
+use crate::input::{KeyCode, KeyModifiers};
 use crate::model::SchemaFileTopics;
 use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
@@ -22,7 +23,6 @@ use crate::terminal::{self, ClipboardCopyDestination, TerminalFeatures, UnixSign
 use crate::theme::{self, Theme, ThemeName};
 use crate::update::actions::show_toast;
 use crate::update::update;
-use crossterm::event::{self, Event, MouseEventKind};
 use kafkarium_text::{FileSizeLimit, read_utf8_file, saved_queries};
 use kafkarium_view::{ConsoleBackend, write_recording_file};
 use ratatui::backend::CrosstermBackend;
@@ -151,31 +151,33 @@ pub fn prompt_for_port(page: &PortInUseErrorPage, options: &ConsoleOptions) -> i
     let signals = terminal::listen_for_signals()?;
     terminal::enter_raw_mode(false)?;
     let (theme, _) = detect_theme(options);
-    let result = port_prompt_loop(page, &theme, &signals);
+    let result = port_prompt_loop(page, theme, &signals);
     terminal::restore();
     result
 }
 
 fn port_prompt_loop(
     page: &PortInUseErrorPage,
-    theme: &Theme,
+    mut theme: Theme,
     signals: &Receiver<UnixSignal>,
 ) -> io::Result<PortInUseChoice> {
     let mut screen = TerminalRenderer::new()?;
     loop {
         screen.draw(|area, buffer| {
-            let mut pen = Pen { buffer, theme };
+            let mut pen = Pen { buffer, theme: &theme };
             pen.clear(area, theme::ThemeBackgroundRole::Canvas);
             error_pages::draw_port_in_use(&mut pen, area, page);
-            downgrade_for_terminal(theme, buffer);
+            downgrade_for_terminal(&theme, buffer);
         })?;
-        if matches!(signals.try_recv(), Ok(UnixSignal::Terminate | UnixSignal::HangUp)) {
+        if signals.try_iter().any(|signal| matches!(signal, UnixSignal::Terminate | UnixSignal::HangUp)) {
             return Ok(PortInUseChoice::Quit);
         }
-        if !terminal::wait_for_input(Duration::from_millis(200))? {
-            continue;
-        }
-        if let Some(Msg::Key(key)) = events::to_msg(event::read()?) {
+
+        for event in events::read(Duration::from_millis(200))? {
+            if let TerminalEvent::Background { is_light } = event {
+                theme = theme.with_background(is_light);
+            }
+            let TerminalEvent::Key(key) = event else { continue };
             let control = key.modifiers.contains(KeyModifiers::CONTROL);
             match (key.code, page.free) {
                 (KeyCode::Enter, Some((first, _))) => return Ok(PortInUseChoice::UseFrom(first)),
@@ -253,7 +255,6 @@ struct ConsoleApp {
     driver: ConsoleModelDriver,
     screen: TerminalRenderer,
     started_at: Instant,
-    late_filter: LateOscReplyFilter,
     recording: Option<ScreenRecording>,
     replay: LessonReplayFn,
     quit_flag: Arc<AtomicBool>,
@@ -312,7 +313,6 @@ impl ConsoleApp {
             driver,
             screen,
             started_at: Instant::now(),
-            late_filter: LateOscReplyFilter::default(),
             recording,
             replay: options.replay,
             quit_flag: options.quit_flag,
@@ -329,17 +329,16 @@ impl ConsoleApp {
         // A query of the terminal has drawn a glyph somewhere, and blank cells of the first frame would not erase it.
         self.screen.clear()?;
         loop {
-            if terminal::wait_for_input(self.driver.input_timeout(self.started_at.elapsed()))? {
-                // All waiting events are handled before the next frame.
-                loop {
-                    events::read()?.into_iter().for_each(|event| self.on_event(backend, event));
+            // All waiting events are handled before the next frame.
+            let mut waiting = events::read(self.driver.input_timeout(self.started_at.elapsed()))?;
+            while !waiting.is_empty() {
+                for event in waiting {
+                    self.on_event(backend, event);
                     if self.run_terminal_commands(backend)? || self.quit_flag.load(Ordering::Acquire) {
                         return Ok(ConsoleExitReason::Quit);
                     }
-                    if !terminal::wait_for_input(Duration::ZERO)? {
-                        break;
-                    }
                 }
+                waiting = events::read(Duration::ZERO)?;
             }
 
             for signal in signals.try_iter() {
@@ -347,6 +346,7 @@ impl ConsoleApp {
                     UnixSignal::Terminate => return Ok(ConsoleExitReason::Terminated),
                     UnixSignal::HangUp => return Ok(ConsoleExitReason::TerminalGone),
                     UnixSignal::Continue => self.reenter_terminal()?,
+                    UnixSignal::Resize => self.driver.request_frame(),
                 }
             }
 
@@ -360,21 +360,20 @@ impl ConsoleApp {
         }
     }
 
-    fn on_event(&mut self, backend: &mut impl ConsoleBackend, event: Event) {
-        if matches!(&event, Event::Mouse(mouse) if mouse.kind == MouseEventKind::Moved) {
-            return;
-        }
+    fn on_event(&mut self, backend: &mut impl ConsoleBackend, event: TerminalEvent) {
         self.driver.request_frame();
-        let now = self.started_at.elapsed();
-        match events::to_msg(event) {
-            Some(Msg::Key(key)) if self.late_filter.consumes_key(&key) => {
-                if let Some(is_light) = self.late_filter.is_light.take() {
-                    self.driver.model.theme = self.driver.model.theme.with_background(is_light);
-                }
+        let msg = match event {
+            TerminalEvent::Key(key) => Msg::Key(key),
+            TerminalEvent::Mouse(mouse) => Msg::Mouse(mouse),
+            TerminalEvent::Paste(text) => Msg::Paste(text),
+            // A slow terminal responds after the query's timeout.
+            TerminalEvent::Background { is_light } => {
+                self.driver.model.theme = self.driver.model.theme.with_background(is_light);
+                return;
             }
-            Some(msg) => self.driver.on_input(backend, msg, now),
-            None => {}
-        }
+            TerminalEvent::CursorColumn(_) => return,
+        };
+        self.driver.on_input(backend, msg, self.started_at.elapsed());
     }
 
     fn now_ms(&self) -> u64 {
@@ -543,48 +542,4 @@ fn copy_with_notice(text: &str) -> io::Result<Msg> {
 fn truncate_first_line(text: &str) -> String {
     let line = text.lines().next().unwrap_or_default();
     if line.chars().count() > 60 { line.chars().take(59).chain(['…']).collect() } else { line.to_string() }
-}
-
-/// Reads a late response to the query for the background, which arrives as keys: `Alt-]`, `11;rgb:…` and a terminator.
-#[derive(Debug, Default)]
-struct LateOscReplyFilter {
-    /// The response so far.
-    response: Option<String>,
-    /// What the last complete response said.
-    is_light: Option<bool>,
-}
-
-impl LateOscReplyFilter {
-    /// Whether a key is a part of such a response.
-    fn consumes_key(&mut self, key: &KeyEvent) -> bool {
-        let alt = key.modifiers.contains(KeyModifiers::ALT);
-        let control = key.modifiers.contains(KeyModifiers::CONTROL);
-        match (self.response.take(), key.code) {
-            (_, KeyCode::Char(']')) if alt => self.response = Some("]".to_owned()),
-            (Some(response), KeyCode::Char('g' | '\\')) if alt || control => {
-                self.is_light = terminal::parse_is_light_background(response.as_bytes());
-            }
-            (Some(response), KeyCode::Char(next)) if next.is_ascii_hexdigit() || ";rg:/".contains(next) => {
-                self.response = Some(format!("{response}{next}"));
-            }
-            _ => return false,
-        }
-        true
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_late_response_sets_the_background_and_other_keys_pass() {
-        let mut filter = LateOscReplyFilter::default();
-        let mut press = |key, modifiers| filter.consumes_key(&KeyEvent::new(KeyCode::Char(key), modifiers));
-        assert!(press(']', KeyModifiers::ALT) && !press('q', KeyModifiers::NONE) && !press('1', KeyModifiers::NONE));
-        assert!(press(']', KeyModifiers::ALT));
-        assert!("11;rgb:ffff/ffff/ffff".chars().all(|key| press(key, KeyModifiers::NONE)));
-        assert!(press('g', KeyModifiers::CONTROL));
-        assert_eq!(filter.is_light, Some(true));
-    }
 }

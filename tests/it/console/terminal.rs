@@ -110,3 +110,15 @@ fn the_terminal_probe_leaves_nothing_on_the_screen() {
     terminal.keys("\r");
     terminal.wait_restored();
 }
+
+/// As keys, the paste would kill the selected broker, and the `q` of the response would quit.
+#[test]
+fn a_divided_paste_and_an_unknown_response_are_no_keys() {
+    let mut terminal = open_fake_console("failover", &[]);
+    terminal.wait_for_text("Broker 2 died 2.4 s ago");
+    terminal.keys("\x1b]52;c;q\x07l\x1b");
+    terminal.wait_for_text("R to start 2");
+    terminal.keys("[200~lKKq\x1b[201~:typed");
+    terminal.wait_for_text("typed");
+    assert!(!terminal.text().contains("kill 3: done"), "{}", terminal.text());
+}
