@@ -121,6 +121,8 @@ pub struct CheckOptions {
     pub client: Option<ClientLibrary>,
     /// The time without progress after which a service is stuck, and an output is missing.
     pub stuck_after: Duration,
+    /// How long `kill-after-commit` holds output back while the service commits nothing past it. Several outputs share this time.
+    pub hold_for: Duration,
     pub input: InputValues,
     pub matcher: OutputMatcher,
     /// The address of the schema registry.

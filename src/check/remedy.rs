@@ -4,6 +4,35 @@ use crate::client::ClientLibrary;
 use crate::report::Cause;
 use crate::traffic::Traffic;
 
+/// What a service did around the commit that has lost a record. That decides which advice it does not follow already.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CommitTiming {
+    /// It committed, left its group and exited, as the `close` of a consumer with automatic commits does.
+    AtClose,
+    /// It committed, wrote nothing more, and exited.
+    BeforeExit,
+    /// It committed when the output had been without a response for a while.
+    AfterWait,
+    Other,
+}
+
+/// For a service that commits as it closes its consumer after an error.
+fn remedy_for_close(library: Option<ClientLibrary>) -> String {
+    use ClientLibrary::{Aiokafka, FranzGo, Java, KafkaJs, KafkaPython, Librdkafka, Sarama};
+    let general = "Do not commit on the way out after an error: with automatic commits, close() commits every record that was \
+                   read. Commit only records whose output is acknowledged.";
+    let Some(library) = library else { return general.to_owned() };
+    let specific = match library {
+        Librdkafka | Java => "set enable.auto.commit=false",
+        KafkaPython | Aiokafka => "set enable_auto_commit=False",
+        FranzGo => "use kgo.DisableAutoCommit()",
+        Sarama => "call MarkMessage after the send has succeeded",
+        KafkaJs => "set autoCommit: false",
+        _ => return general.to_owned(),
+    };
+    format!("{general} With {}, {specific}.", library.name())
+}
+
 /// What to change, whatever the library.
 fn general_remedy(cause: Cause) -> &'static str {
     match cause {
@@ -184,7 +213,7 @@ fn framework_remedy(cause: Cause, framework: ClientLibrary) -> Option<&'static s
 }
 
 /// The advice that the service's requests support; empty if there is none.
-pub(crate) fn remedy(cause: Cause, library: Option<ClientLibrary>, traffic: &Traffic) -> String {
+pub(crate) fn remedy(cause: Cause, timing: CommitTiming, library: Option<ClientLibrary>, traffic: &Traffic) -> String {
     let commits = !traffic.input_topics.is_empty();
     let general = match cause {
         Cause::SkippedInput if commits && !traffic.has_reset_to_latest => return String::new(),
@@ -193,6 +222,14 @@ pub(crate) fn remedy(cause: Cause, library: Option<ClientLibrary>, traffic: &Tra
             return "Accept an input only after its output is acknowledged, or store it first.".to_owned();
         }
         Cause::IgnoredError if !commits => "Read the result of each send. Retry it, or report the failure.",
+        Cause::CommitBeforeOutput if timing == CommitTiming::AtClose => return remedy_for_close(library),
+        Cause::CommitBeforeOutput if timing == CommitTiming::AfterWait => {
+            "Commit after the output is acknowledged. A wait with a timeout, such as flush(10), also ends without that: read \
+             its result, and wait again or exit."
+        }
+        Cause::IgnoredError if timing == CommitTiming::BeforeExit => {
+            "Read the result of each send, and commit nothing after a failure, also not automatically in close()."
+        }
         _ => general_remedy(cause),
     };
     let specific =

@@ -122,6 +122,9 @@ pub struct CheckReport {
     pub expect: Guarantee,
     /// The time without progress after which it counts as stuck, its start included.
     pub stuck_after_ms: u64,
+    /// The shortest time for which an output was held back without a commit past it; `None` if there was no such wait. A
+    /// service that commits after a longer timeout passes.
+    pub held_for_ms: Option<u64>,
     /// What the run without faults has shown of the service's outputs, in a few sentences.
     pub learned: Vec<String>,
     /// The parts of the service that no scenario has reached, a phrase each.

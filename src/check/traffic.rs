@@ -230,6 +230,8 @@ pub(crate) struct Traffic {
     pub members: BTreeMap<(String, String), LastRequest>,
     /// When members asked to join, in milliseconds.
     pub joins: Vec<u64>,
+    /// When members left their group, in milliseconds. A consumer does that in `close`.
+    pub leaves: Vec<u64>,
     /// The ids that fence an earlier user of them, each with its setting.
     pub fencing_ids: BTreeSet<(&'static str, String)>,
     /// The last request of each transactional id.
@@ -386,6 +388,11 @@ impl Traffic {
         }
         if *kind == RequestKind::Join || matches!(request, Request::JoinGroup(_)) {
             self.joins.push(at_ms);
+        }
+        if matches!(request, Request::LeaveGroup(_))
+            || matches!(request, Request::ConsumerGroupHeartbeat(heartbeat) if heartbeat.member_epoch < 0)
+        {
+            self.leaves.push(at_ms);
         }
         if *kind == RequestKind::FetchInput {
             self.input_readers.insert(connection);

@@ -45,6 +45,18 @@ fn an_early_commit_fails_with_its_evidence_its_remedy_and_a_recording() {
 }
 
 #[test]
+fn a_commit_after_a_timeout_fails_and_a_shorter_hold_is_stated() {
+    run_service_if_started();
+    let home = tempfile::tempdir().expect("a folder");
+    let options = "--scenario=kill-after-commit --stuck-after=10s";
+    let (code, report) = check_service(home.path(), "flush-timeout", options);
+    assert!(code == Some(1) && report.contains("flush(10)"), "{report}");
+
+    let (code, report) = check_service(home.path(), "correct", &format!("{options} --hold-for=2s"));
+    assert!(code == Some(0) && report.contains("held back for 2 s (--hold-for)"), "{report}");
+}
+
+#[test]
 fn a_service_that_does_not_work_is_not_checked() {
     let home = tempfile::tempdir().expect("a folder");
     let mut command = check(home.path(), "--junit=report.xml");

@@ -33,7 +33,12 @@ pub fn run_service_if_started() {
         let header = order.headers().map(|headers| headers.get(0).value.expect("a value"));
         let invoice = BaseRecord::<(), [u8]>::to("invoices").payload(header.or(order.payload()).expect("a value"));
         producer.send(invoice).expect("queued");
-        producer.flush(Timeout::Never).expect("sent");
+        if variant == "flush-timeout" {
+            // Longer than the interval of automatic commits.
+            let _ = producer.flush(std::time::Duration::from_secs(8));
+        } else {
+            producer.flush(Timeout::Never).expect("sent");
+        }
         commit();
     }
 }

@@ -3,6 +3,7 @@
 use super::{Diagnosis, Evidence, Explanation, ScenarioRecord, Stall};
 use crate::ledger::Delivery;
 use crate::options::Scenario;
+use crate::remedy::CommitTiming;
 use crate::report::Cause;
 use crate::run::Interruption;
 use crate::traffic::{Traffic, WriteAttempt, WriteOutcome};
@@ -12,6 +13,12 @@ use kafkarium_client::producer::is_retriable;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 use std::ops::Range;
+
+/// The longest time from the commit of a closing consumer until it leaves its group, and until its process ends.
+const LEAVE_DELAY_MS: u64 = 2_000;
+const EXIT_DELAY_MS: u64 = 6_000;
+/// A commit this long after a write without a response may follow a timeout of the service.
+const TIMEOUT_MIN_MS: u64 = 900;
 
 /// The records of output topics that were refused within a time, and that no later write has stored: a write for each.
 ///
@@ -60,6 +67,33 @@ impl<'a> Diagnosis<'a> {
             |write: &&WriteAttempt| known.most_outputs(topic) > 1 && write.outcome != WriteOutcome::Acknowledged;
         let has_other_output = record.outputs_in(topic).next().is_some();
         writes().filter(is_failed).last().or(writes().last().filter(|write| !has_other_output || write.acks >= 0))
+    }
+
+    /// What the service did around its commit past a record.
+    pub(super) fn commit_timing(&self, index: usize) -> CommitTiming {
+        let Evidence { ledger, traffic, interruptions, attempts, .. } = self.evidence;
+        let record = &ledger.records[index];
+        let (Delivery::Written(_), Some(commit)) = (record.delivery, record.commit(traffic)) else {
+            return CommitTiming::Other;
+        };
+
+        let first_write = attempts.get(&index).and_then(|all| all.first()).map(|it| &traffic.writes[it.write]);
+        let has_waited = first_write
+            .is_some_and(|write| write.outcome == WriteOutcome::Held && write.at_ms + TIMEOUT_MIN_MS <= commit.at_ms);
+
+        let next_interruption = interruptions.iter().find(|(at_ms, _)| *at_ms >= commit.at_ms);
+        let ends_at_once = next_interruption.is_some_and(|(end_ms, how)| {
+            let has_continued = traffic.output_writes().any(|write| !commit.follows(write) && write.at_ms <= *end_ms);
+            matches!(how, Interruption::Exited(_)) && *end_ms <= commit.at_ms + EXIT_DELAY_MS && !has_continued
+        });
+        let has_left = traffic.leaves.iter().any(|at_ms| (commit.at_ms..=commit.at_ms + LEAVE_DELAY_MS).contains(at_ms));
+
+        match (ends_at_once, has_left) {
+            (true, true) => CommitTiming::AtClose,
+            (true, false) => CommitTiming::BeforeExit,
+            (false, _) if has_waited => CommitTiming::AfterWait,
+            (false, _) => CommitTiming::Other,
+        }
     }
 
     /// Whether an acknowledged write has the sequence number that an earlier write had for another input.
@@ -144,9 +178,28 @@ impl<'a> Diagnosis<'a> {
             WriteOutcome::Failed(error) => Some((write.at_ms, error)),
             _ => None,
         });
+        // A process that has ended before the commit has not ignored its error: its successor has skipped the record.
+        let failure = failure.filter(|(failed_ms, _)| {
+            let is_between = |at_ms: u64| commit.is_some_and(|commit| *failed_ms <= at_ms && at_ms < commit.at_ms);
+            !interruptions().any(|(at_ms, how)| matches!(how, Interruption::Exited(_)) && is_between(*at_ms))
+        });
+        let timing = self.commit_timing(index);
         let ignored = |(at_ms, error)| self.ignored_error(at_ms, error);
         let was_sent = commit.zip(last).is_some_and(|(commit, write)| commit.follows(write));
         match (commit.zip(end), failure) {
+            (Some((commit, (_, Interruption::Exited(status)))), Some((failed_ms, error)))
+                if matches!(timing, CommitTiming::AtClose | CommitTiming::BeforeExit) && !is_retried =>
+            {
+                let (cause, at_ms, when) = match timing {
+                    CommitTiming::AtClose => (Cause::CommitBeforeOutput, commit.at_ms, " as it closed its consumer"),
+                    _ => (Cause::IgnoredError, failed_ms, ""),
+                };
+                let detail = format!(
+                    "Their Produce failed with {error}. {service} committed offset {} of {partition}{when}, and ended with {status}.",
+                    commit.offset
+                );
+                Explanation { cause, at_ms, detail }
+            }
             (Some(_), Some(failure)) if was_sent && !is_retried => ignored(failure),
             (Some((commit, (_, how))), _) => {
                 let committed = match record.delivery {

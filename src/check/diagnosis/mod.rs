@@ -14,7 +14,7 @@ pub(crate) use losses::dropped_records;
 use crate::client::ClientLibrary;
 use crate::ledger::{InputRecord, NO_TOPIC, RecordLedger};
 use crate::options::{Guarantee, Scenario};
-use crate::remedy::remedy;
+use crate::remedy::{CommitTiming, remedy};
 use crate::report::{Cause, CheckReport, Finding, ScenarioResult, Verdict};
 use crate::run::{CheckRun, Interruption};
 use crate::traffic::{Traffic, WriteAttempt, WriteOutcome};
@@ -105,6 +105,7 @@ pub(crate) struct Evidence {
     pub interruptions: Vec<(u64, Interruption)>,
     pub stuck_ms: u64,
     pub startup_ms: u64,
+    pub held_for_ms: Option<u64>,
     pub last_output: Vec<String>,
 }
 
@@ -139,6 +140,7 @@ impl Evidence {
             attempts,
             stuck_ms: run.stuck_ms(),
             startup_ms: run.startup_ms,
+            held_for_ms: run.held_for_ms,
             last_output: [run.log.last_lines(), run.command_errors.last_lines()].concat(),
             ledger: std::mem::take(&mut run.ledger),
             interruptions: std::mem::take(&mut run.interruptions),
@@ -279,7 +281,9 @@ impl<'a> Diagnosis<'a> {
     fn findings(&self) -> Vec<Finding> {
         let evidence = self.evidence;
         let findings = self.findings.iter().map(|(&(scenario, cause), (explanation, records, keys))| {
-            let first = evidence.ledger.records.iter().find(|record| keys.first() == Some(&record.key));
+            let first_index = evidence.ledger.records.iter().position(|record| keys.first() == Some(&record.key));
+            let first = first_index.map(|index| &evidence.ledger.records[index]);
+            let timing = first_index.map_or(CommitTiming::Other, |index| self.commit_timing(index));
             let exception =
                 evidence.scenarios.iter().find(|it| it.scenario == scenario).and_then(|it| it.exception.clone());
             Finding {
@@ -289,7 +293,7 @@ impl<'a> Diagnosis<'a> {
                 records: *records,
                 keys: keys.clone(),
                 evidence: self.describe_symptom(cause, *records, first) + &explanation.detail,
-                remedy: remedy(cause, evidence.library, &evidence.traffic),
+                remedy: remedy(cause, timing, evidence.library, &evidence.traffic),
                 exception: exception.filter(|_| cause.is_loss() || cause.is_stall()),
                 at_ms: explanation.at_ms,
             }
@@ -361,6 +365,7 @@ pub(crate) fn build_report(evidence: &Evidence) -> CheckReport {
         client: evidence.library.map(ClientLibrary::name),
         expect: evidence.guarantee,
         stuck_after_ms: evidence.stuck_ms,
+        held_for_ms: evidence.held_for_ms,
         learned: evidence.ledger.specification.iter().flat_map(|known| known.describe()).collect(),
         unchecked: if results[0].verdict == Verdict::Passed { coverage::unchecked_parts(evidence) } else { Vec::new() },
         scenarios: results,

@@ -55,6 +55,7 @@ fn evidence_at_start(scenario: Scenario, guarantee: Guarantee) -> Evidence {
         interruptions: Vec::new(),
         stuck_ms: 30_000,
         startup_ms: 0,
+        held_for_ms: None,
         last_output: Vec::new(),
     }
 }
@@ -114,6 +115,7 @@ fn evidence_after(scenario: Scenario, guarantee: Guarantee, history: &str) -> Ev
             }
             "plain commits" => traffic.has_plain_commits = true,
             "no commits" => traffic.commits.clear(),
+            "leave" => traffic.leaves.push(at_ms),
             "join" => traffic.joins.push(at_ms),
             "kill" => interruption = Some(Interruption::Killed),
             "sigterm" => interruption = Some(Interruption::Terminated),
@@ -157,6 +159,9 @@ fn each_history_gets_its_cause_and_its_verdict() {
         ),
         (Scenario::FinalError, AtLeastOnce, "a denied, b ok, commit", &[IgnoredError], Failed),
         (Scenario::FinalError, AtLeastOnce, "a denied, commit, exit, b ok", &[IgnoredError], Failed),
+        (Scenario::FinalError, AtLeastOnce, "a denied, commit, leave, exit, b ok", &[CommitBeforeOutput], Failed),
+        (Scenario::FinalError, AtLeastOnce, "a denied, commit, b ok, leave, exit", &[IgnoredError], Failed),
+        (Scenario::FinalError, AtLeastOnce, "a denied, exit, b ok, commit", &[SkippedInput], Failed),
         (Scenario::FinalError, AtLeastOnce, "a denied, exit, a ok, b ok, commit", &[], Passed),
         (
             Scenario::RetriableError,
@@ -254,4 +259,19 @@ fn advice_needs_its_evidence_and_a_topic_without_faults_is_named() {
     assert_eq!(report("kill, b ok, commit").findings[0].remedy, "");
     assert!(report("kill, resets, b ok, commit").findings[0].remedy.contains("earliest"));
     assert_eq!(report("a ok dead-letter, kill, b ok").unchecked, ["failed writes to dead"]);
+}
+
+#[test]
+fn the_finding_fits_what_the_service_did_around_its_commit() {
+    for (scenario, history, expected, unexpected) in [
+        (Scenario::FinalError, "a denied, commit, leave, exit, b ok", "automatic commits, close()", "continued"),
+        (Scenario::FinalError, "a denied, commit, exit, b ok", "and ended with exit code 1", "continued"),
+        (Scenario::FinalError, "a denied, b ok, commit", "gave up on them, and continued", "close()"),
+        (Scenario::KillAfterCommit, "a held, commit, kill, b ok", "timeout", "close()"),
+        (Scenario::KillAfterCommit, "commit, a held, kill, b ok", "Commit after the output", "timeout"),
+    ] {
+        let report = build_report(&evidence_after(scenario, Guarantee::AtLeastOnce, history));
+        let text = format!("{} {}", report.findings[0].evidence, report.findings[0].remedy);
+        assert!(text.contains(expected) && !text.contains(unexpected), "{history}: {text}");
+    }
 }

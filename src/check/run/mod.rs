@@ -85,6 +85,8 @@ pub(crate) struct CheckRun<'a> {
     pub is_cluster_down: bool,
     /// How long the service takes from its start until it works.
     pub startup_ms: u64,
+    /// The shortest time for which an output was held back without a commit past it.
+    pub held_for_ms: Option<u64>,
 }
 
 impl<'a> CheckRun<'a> {
@@ -131,6 +133,7 @@ impl<'a> CheckRun<'a> {
             ended_at_ms: None,
             is_cluster_down: false,
             startup_ms: 0,
+            held_for_ms: None,
         };
         let existing = run.partitions();
         let topics = [options.named_inputs(), options.named_outputs(), &options.other_topics].concat();

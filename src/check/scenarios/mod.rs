@@ -235,9 +235,8 @@ impl OutputTarget {
     }
 }
 
-/// Repeats a fault for each output topic, and for the last of several outputs in one. A service may watch its first write,
-/// and ignore a later one.
-fn for_each_target(run: &mut CheckRun, step: fn(&mut CheckRun, OutputTarget) -> StepResult) -> StepResult {
+/// The first output in each topic, and the last of several. A service may watch its first write, and ignore a later one.
+fn output_targets(run: &CheckRun) -> Vec<OutputTarget> {
     let topics = run.traffic().output_topics.clone();
     let mut targets = Vec::new();
     for topic in topics.into_iter().take(TARGET_TOPICS_MAX) {
@@ -245,6 +244,12 @@ fn for_each_target(run: &mut CheckRun, step: fn(&mut CheckRun, OutputTarget) -> 
         targets.push(OutputTarget { topic: topic.clone(), passes: 0 });
         targets.extend((outputs > 1).then(|| OutputTarget { topic, passes: outputs - 1 }));
     }
+    targets
+}
+
+/// Repeats a fault for each of the [`output_targets`], until one has an effect.
+fn for_each_target(run: &mut CheckRun, step: fn(&mut CheckRun, OutputTarget) -> StepResult) -> StepResult {
+    let targets = output_targets(run);
     let mut applied = Ok(());
     for (number, target) in targets.into_iter().enumerate() {
         if number > 0 && (applied.is_err() || !run.settle()? || !has_all_outputs(run)) {

@@ -2,7 +2,7 @@
 
 use super::{COMMIT_INTERVAL_MS, DELAY_MS, FAULT_MS, OutputTarget, StepResult};
 use super::{
-    has_committed_unfinished, hold_if, hold_under_load, is_output, no_trigger, publishes_output, wait_for_output,
+    has_committed_unfinished, hold_if, hold_under_load, is_output, no_trigger, output_targets, publishes_output, wait_for_output,
 };
 use crate::options::CheckError;
 use crate::run::{CheckRun, Interruption};
@@ -14,6 +14,15 @@ use std::collections::BTreeSet;
 
 /// How long a second instance may take for its first records, besides its start.
 const TAKEOVER_MS: u64 = 12_000;
+/// The least time for which each of several outputs is held back. It outlasts the common timeout of 10 s.
+const SHARED_HOLD_MIN_MS: u64 = 11_000;
+
+/// How long one output is held back. All share `--hold-for`, so that a check of a correct service stays short.
+fn hold_limit_ms(run: &CheckRun) -> u64 {
+    let total_ms = u64::try_from(run.options.hold_for.as_millis()).unwrap_or(u64::MAX / 4);
+    let share_ms = total_ms / output_targets(run).len().max(1) as u64;
+    share_ms.max(SHARED_HOLD_MIN_MS.min(total_ms))
+}
 
 /// Holds the output of one partition while the others continue, so that a pool of workers can commit past it.
 pub(super) fn kill_with_output_held(run: &mut CheckRun, mut target: OutputTarget) -> StepResult {
@@ -31,13 +40,26 @@ pub(super) fn kill_with_output_held(run: &mut CheckRun, mut target: OutputTarget
     if !run.wait(run.stuck_ms(), |run| has_committed_unfinished(run) || run.traffic().trigger.is_some())? {
         return no_trigger();
     }
+
+    // A service may wait for its output with a timeout, and commit in spite of it. A held transaction only runs into its
+    // own timeout, so it needs no such wait.
+    let trigger = run.traffic().trigger.clone();
+    let holds_transaction = trigger.is_some_and(|request| request.kind == RequestKind::EndTransaction);
+    let limit_ms = if holds_transaction { COMMIT_INTERVAL_MS } else { hold_limit_ms(run) };
+
     // A correct service commits nothing past it, and is killed at the end. The check reads an output a moment after its commit.
-    run.wait(COMMIT_INTERVAL_MS, |run| {
+    let has_committed = run.wait(limit_ms, |run| {
         let traffic = run.traffic();
         let now_ms = run.now_ms();
         let mut commits = run.ledger.missing(run.scenario).filter_map(|record| record.commit(&traffic));
         commits.any(|commit| commit.at_ms + DELAY_MS <= now_ms)
     })?;
+    if !has_committed {
+        run.held_for_ms = Some(run.held_for_ms.map_or(limit_ms, |earlier_ms| earlier_ms.min(limit_ms)));
+    }
+
+    // A service that exits at its timeout may be between two starts.
+    run.wait(FAULT_MS, |run| run.instances[0].process.is_some())?;
     run.kill(0);
     Ok(Ok(()))
 }

@@ -108,8 +108,11 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_name = "NAME", value_parser = scenario_parser(Scenario::only_warns), help_heading = "Check")]
     fail_on: Vec<Scenario>,
     /// The time without progress after which the service is stuck and an output is missing. The time of its start is added
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_stuck_after, help_heading = "Check")]
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = parse_wait, help_heading = "Check")]
     stuck_after: Duration,
+    /// How long an output is held back to see whether the service commits without it. Several outputs share this time
+    #[arg(long, value_name = "DURATION", default_value = "62s", value_parser = parse_wait, help_heading = "Check")]
+    hold_for: Duration,
     /// The port of the first broker; the others get the next ports. 0 takes free ports
     #[arg(long, value_name = "PORT", default_value_t = 0, help_heading = "Cluster")]
     port: u16,
@@ -145,7 +148,7 @@ fn scenario_parser(is_offered: fn(Scenario) -> bool) -> impl TypedValueParser<Va
         .map(|name| Scenario::ALL.iter().find(|it| it.1 == name).expect("a possible value").0)
 }
 
-fn parse_stuck_after(text: &str) -> Result<Duration, String> {
+fn parse_wait(text: &str) -> Result<Duration, String> {
     let is_valid = |duration: &Duration| (Duration::from_secs(1)..=Duration::from_secs(3_600)).contains(duration);
     Some(parse_duration(text)?).filter(is_valid).ok_or_else(|| "use 1s to 1h".to_owned())
 }
@@ -360,6 +363,7 @@ impl CheckArgs {
             strict: self.fail_on.clone(),
             client: self.client,
             stuck_after: self.stuck_after,
+            hold_for: self.hold_for,
             input,
             matcher,
             registry_url,

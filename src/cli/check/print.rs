@@ -91,6 +91,11 @@ fn format_summary(report: &CheckReport) -> String {
         Verdict::Failed => format!("FAILED: {service}{client} does not give {guarantee} delivery."),
         Verdict::NotChecked => format!("Not checked: {service}{client}."),
     };
+    let held = report.held_for_ms.filter(|_| report.verdict == Verdict::Passed).map(|held_ms| {
+        let held_s = held_ms / 1_000;
+        format!("\nOutput was held back for {held_s} s (--hold-for). A commit after a longer timeout\nwould not show.")
+    });
+    let verdict = verdict + &held.unwrap_or_default();
     let counts = format!("Scenarios: {passed} passed, {failed} failed, {unchecked} not checked.");
     let scenarios = report.scenarios.iter().filter(|result| result.verdict == Verdict::NotChecked && passed > 0);
     let gaps =

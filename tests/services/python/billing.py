@@ -53,7 +53,9 @@ while not stopping.is_set():
         commit()
     for order in orders:
         producer.produce("invoices", order.value(), order.key(), on_delivery=on_delivery)
-    while producer.flush(0.1):
+    if VARIANT == "flush-timeout":
+        producer.flush(30)
+    while VARIANT != "flush-timeout" and producer.flush(0.1):
         if stopping.is_set() and VARIANT == "no-flush-at-exit":
             commit()
             os._exit(0)
