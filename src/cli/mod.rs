@@ -54,6 +54,7 @@ mod send_window;
 mod serve;
 mod signals;
 mod sim;
+mod sim_progress;
 mod sql;
 mod status;
 mod subjects;

@@ -13,7 +13,7 @@ use super::http::{HttpArgs, RegistryServerArgs};
 use super::input::{read_stdin_line, read_text_file};
 use super::open::OpenTarget;
 use super::play_recorder::{self, LessonRecorder};
-use super::{attach, incident, output};
+use super::{attach, incident, output, sim_progress};
 use clap::Args;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_config::data_dir::DataDir;
@@ -31,6 +31,7 @@ use kafkarium_player::{
 };
 use kafkarium_sim::backend::SimConsoleBackend;
 use kafkarium_sim::interactive::RunLink;
+use kafkarium_sim::run::timeline::SimTimeline;
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_text::FileSizeLimit;
 use kafkarium_tui::plain::lesson;
@@ -213,7 +214,7 @@ impl PlayLessonArgs {
 
     fn start_cluster(&self, lesson: &Lesson) -> Result<LessonClusterHandle, CliError> {
         if !self.live {
-            return Ok(LessonClusterHandle { host: Box::new(initial_timeline(lesson)), cluster: None });
+            return Ok(LessonClusterHandle { host: Box::new(timeline_with_progress(lesson)), cluster: None });
         }
         if lesson.plan.is_some() {
             return Err(CliError::usage(format!("{}: the run of a seed is only simulated", lesson.file)));
@@ -442,13 +443,21 @@ fn play_to_end(
     host: &mut dyn LessonHost,
     mut on_passage: impl FnMut(&ShownLessonPart) -> CliResult,
 ) -> Result<Option<LessonMismatch>, CliError> {
-    while let Some(step) = player.play_next(host) {
-        match step {
-            Ok(passage) => on_passage(&passage)?,
-            Err(mismatch) => return Ok(Some(mismatch)),
+    loop {
+        let label = player.next_line().map_or_else(|| player.lesson().file.clone(), |line| format!("`{}`", line.text));
+        match sim_progress::while_running(&label, || player.play_next(host)) {
+            Some(Ok(passage)) => on_passage(&passage)?,
+            Some(Err(mismatch)) => return Ok(Some(mismatch)),
+            None => return Ok(None),
         }
     }
-    Ok(None)
+}
+
+/// The simulated cluster at the start of a lesson. It reports the progress of a long line.
+fn timeline_with_progress(lesson: &Lesson) -> SimTimeline {
+    let mut timeline = initial_timeline(lesson);
+    timeline.on_progress = sim_progress::report;
+    timeline
 }
 
 /// Finds a lesson by its name or its file.
@@ -493,7 +502,7 @@ fn is_redirect_stub(file: &str, text: &str, old: &str, new: &str) -> bool {
 fn update_lesson_outputs(lesson: Lesson) -> CliResult {
     let file = lesson.file.clone();
     let before = lesson.source.clone();
-    let mut host = initial_timeline(&lesson);
+    let mut host = timeline_with_progress(&lesson);
     let mut player = LessonPlayer::for_output_capture(Arc::new(lesson));
     if let Some(mismatch) = play_to_end(&mut player, &mut host, |_| Ok(()))? {
         return Err(CliError::failed(mismatch));

@@ -5,7 +5,7 @@
 //! Not here: the formats (`kafkarium_tui::terminal::animation`).
 
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::output;
+use super::{output, sim_progress};
 use kafkarium_player::build_forward_only_sim;
 use kafkarium_tui::driver::{ConsoleModelDriver, render_frame, render_screenshot};
 use kafkarium_tui::input::KeyCode;
@@ -62,13 +62,14 @@ impl LessonRecorder<'_> {
             Animation::asciicast(&lessons[0].title, self.size)
         };
         for lesson in lessons {
-            self.play(lesson, &mut animation)?;
+            sim_progress::while_running(&lesson.file, || self.play(lesson, &mut animation))?;
         }
         path.map_or(Ok(()), |path| write_file(path, animation.finish()))
     }
 
     fn play(&self, lesson: &Lesson, animation: &mut Animation) -> CliResult {
         let mut sim = build_forward_only_sim(Arc::new(lesson.clone()));
+        sim.timeline_mut().on_progress = sim_progress::report;
         let mut theme = Theme::new(self.console.theme.unwrap_or(ThemeName::Dark));
         theme.ascii = self.console.ascii.unwrap_or(false);
         theme.reduced_motion = self.console.reduced_motion;
@@ -81,6 +82,8 @@ impl LessonRecorder<'_> {
         let mut shown_scene = None;
         loop {
             (0..2).for_each(|_| driver.refresh_view(&mut sim));
+            // At a slow pace, the frames take the time and not the steps.
+            sim_progress::report(sim.timeline().now());
             driver.model.toasts.clear();
             let view = sim.lesson_view().expect("the simulation has a lesson");
             if shown_scene.replace(view.scene) != Some(view.scene) {

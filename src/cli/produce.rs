@@ -21,7 +21,8 @@ use clap::{Arg, Args, ValueEnum};
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::topic_copy;
 use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
-use kafkarium_command::values::{KeyValueArg, parse_duration, unescape};
+use kafkarium_command::limits;
+use kafkarium_command::values::{KeyValueArg, unescape};
 use kafkarium_command::{Acks, ProduceRecordOptions};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpClientDriver, wall_ms};
@@ -89,7 +90,7 @@ fn adapt_shared_option(option: Arg) -> Arg {
     match option.get_id().as_str() {
         "rate" => option.help("The highest rate"),
         "key" => option.help("The key of records without one; %n is the record's number"),
-        "count" => option.value_parser(clap::value_parser!(u64)),
+        "count" => option.value_parser(limits::RECORD_COUNT.count_parser::<u64>(0)),
         _ => option,
     }
 }
@@ -140,7 +141,7 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_enum, value_name = "CODEC", default_value_t = CompressionArg::None, help_heading = "Records")]
     compression: CompressionArg,
     /// The timeout for the acknowledgement of a record
-    #[arg(long = "within", value_name = "DURATION", default_value = "30s", value_parser = parse_duration)]
+    #[arg(long = "within", value_name = "DURATION", default_value = "30s", value_parser = limits::DURATION.duration_parser())]
     #[arg(help_heading = "Records")]
     timeout: Duration,
     /// json prints the partition and offset of each record

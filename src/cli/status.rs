@@ -21,14 +21,14 @@ pub(crate) struct StatusArgs {
     looks: AttachRateLimitArgs,
     /// The timeout for the brokers' responses
     #[arg(long, value_name = "DURATION", default_value = "5s", help_heading = "Connection")]
-    #[arg(value_parser = kafkarium_command::values::parse_duration)]
+    #[arg(value_parser = kafkarium_command::limits::DURATION.duration_parser())]
     within: Duration,
     /// Diagnose each problem, and each group that falls behind
     #[arg(long)]
     why: bool,
     /// How long --why observes the cluster [default: 3s, and 18s if a group has a lag]
     #[arg(long = "for", value_name = "DURATION", requires = "why")]
-    #[arg(value_parser = kafkarium_command::values::parse_duration)]
+    #[arg(value_parser = kafkarium_command::limits::DURATION.duration_parser())]
     observe_for: Option<Duration>,
     /// The format of the result
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]

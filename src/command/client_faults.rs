@@ -6,7 +6,8 @@
 use crate::BrokerSelector;
 use crate::display::CommandLine;
 use crate::documentation::{ExtendedCommandHelp, define_help};
-use crate::values::{Percentage, format_duration_arg, parse_duration};
+use crate::limits;
+use crate::values::{Percentage, format_duration_arg};
 use clap::{Args, Subcommand};
 use kafkarium_base::injectable::{TOPIC_APIS, injectable_apis};
 use kafkarium_protocol::api::ApiKey;
@@ -76,10 +77,10 @@ pub struct FailRequestsArgs {
     #[arg(long, value_name = "BROKER")]
     pub broker: Option<BrokerSelector>,
     /// Number of requests; the default is 1, and no limit with --for or --share
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", value_parser = limits::COUNTER.count_parser::<u32>(1))]
     pub count: Option<u32>,
     /// How long requests fail
-    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(long = "for", value_name = "DURATION", value_parser = limits::DURATION.duration_parser())]
     pub lasts: Option<Duration>,
     /// The share of requests that fail, such as 20%
     #[arg(long, value_name = "SHARE")]

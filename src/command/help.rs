@@ -68,7 +68,7 @@ pub(super) fn command_names(tree: &clap::Command) -> Vec<String> {
 
 /// Visits every command that can run by itself: the leaves, and commands with both arguments and subcommands
 /// (`produce`).
-fn visit_commands(command: &clap::Command, path: &str, visit: &mut impl FnMut(&str, &clap::Command)) {
+pub(super) fn visit_commands(command: &clap::Command, path: &str, visit: &mut impl FnMut(&str, &clap::Command)) {
     for verb in command.get_subcommands().filter(|verb| verb.get_name() != "help") {
         let name = if path.is_empty() { verb.get_name().to_owned() } else { format!("{path} {}", verb.get_name()) };
         if !verb.has_subcommands() || verb.get_positionals().next().is_some() {
@@ -146,7 +146,7 @@ fn argument_placeholder(argument: &clap::Arg) -> String {
     }
 }
 
-fn argument_name(argument: &clap::Arg) -> String {
+pub(super) fn argument_name(argument: &clap::Arg) -> String {
     argument.get_long().map_or_else(|| argument_placeholder(argument), |long| format!("--{long}"))
 }
 

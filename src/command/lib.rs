@@ -24,6 +24,7 @@ mod documentation;
 mod help;
 mod help_texts;
 mod json_reply;
+pub mod limits;
 pub mod manual;
 mod multiword_args;
 mod parser;
@@ -148,7 +149,7 @@ pub enum Command {
     /// Step a simulated cluster forward or back, one event at a time
     Step {
         /// Number of events
-        #[arg(value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+        #[arg(value_name = "N", default_value_t = 1, value_parser = limits::STEPS.count_parser::<u64>(1))]
         count: u64,
         /// Step back
         #[arg(long, conflicts_with = "message")]
@@ -161,10 +162,10 @@ pub enum Command {
     #[command(group = clap::ArgGroup::new("where").args(["by", "to", "violation", "end"]).required(true))]
     Rewind {
         /// How far to go back
-        #[arg(value_name = "DURATION", value_parser = values::parse_duration)]
+        #[arg(value_name = "DURATION", value_parser = limits::DURATION.duration_parser())]
         by: Option<Duration>,
         /// Go to this time after the start
-        #[arg(long, value_name = "DURATION", value_parser = values::parse_duration)]
+        #[arg(long, value_name = "DURATION", value_parser = limits::DURATION.duration_parser())]
         to: Option<Duration>,
         /// Go to the first broken rule; the run continues to find it
         #[arg(long)]
@@ -231,7 +232,7 @@ pub enum Command {
         #[arg(long, value_name = "N")]
         seed: Option<u64>,
         /// How long to inject faults
-        #[arg(long = "for", value_name = "DURATION", default_value = "30s", value_parser = values::parse_duration)]
+        #[arg(long = "for", value_name = "DURATION", default_value = "30s", value_parser = limits::DURATION.duration_parser())]
         lasts: Duration,
     },
     /// Remove every fault, and start every broker that is down
@@ -317,7 +318,7 @@ pub enum Command {
         #[command(flatten)]
         predicate: ClusterPredicate,
         /// The timeout, in real time
-        #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = values::parse_duration)]
+        #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = limits::DURATION.duration_parser())]
         within: Duration,
     },
     /// Fail unless a condition is true now

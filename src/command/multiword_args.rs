@@ -7,12 +7,13 @@
 
 use super::access::{AclResource, AclResourceFilter};
 use super::broker_selector::BrokerSelector;
+use super::limits;
 use super::predicate::ClusterPredicate;
 use super::subcommands::{
     ApiMessageSelector, ClockSkewArgs, ConfigResourceArg, DroppedMessageDirection, ProduceOrStopCommand,
     ProduceRecordsCommandArgs, RunCommandDuration,
 };
-use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg, parse_duration};
+use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand};
 use std::fmt;
@@ -100,7 +101,7 @@ impl FromStr for RunCommandDuration {
         match text.split_once(' ') {
             _ if text.is_empty() => Ok(RunCommandDuration::Unlimited),
             Some(("until", predicate)) => predicate.parse().map(RunCommandDuration::Until),
-            _ => parse_duration(text).map(RunCommandDuration::For),
+            _ => limits::SIMULATED_TIME.duration_parser()(text).map(RunCommandDuration::For),
         }
     }
 }

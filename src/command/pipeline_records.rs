@@ -1,6 +1,7 @@
 //! The arguments of `pipelines APPLICATION --records`.
 
 use super::display::CommandLine;
+use super::limits;
 use clap::Args;
 
 /// The default number of records to show.
@@ -19,7 +20,7 @@ pub struct ShowPipelineRecordsArgs {
     #[arg(long, value_name = "TOPIC", requires = "records")]
     pub writes: Vec<String>,
     /// The highest number of records
-    #[arg(long, value_name = "N", requires = "records", default_value_t = DEFAULT_MAX)]
+    #[arg(long, value_name = "N", requires = "records", default_value_t = DEFAULT_MAX, value_parser = limits::RECORDS_TO_READ.count_parser::<usize>(0))]
     pub max: usize,
 }
 

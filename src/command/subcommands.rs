@@ -9,11 +9,11 @@ use super::broker_selector::BrokerSelector;
 use super::predicate::ClusterPredicate;
 use super::values::{
     ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, PartitionArg, Percentage,
-    RecordRate, ReplicaAssignmentArg, SkewMillis, parse_duration,
+    RecordRate, ReplicaAssignmentArg, SkewMillis,
 };
 use crate::record_filter::{self, RecordFilter};
 use crate::records::{NULL_ESCAPE, RawRecordFields, encode_byte_escapes};
-use crate::{Acks, ProduceFormInput};
+use crate::{Acks, ProduceFormInput, limits};
 use clap::{Args, Subcommand, ValueEnum};
 use std::time::Duration;
 
@@ -59,10 +59,10 @@ pub enum LinkFaultCommand {
         #[command(flatten)]
         link: LinkSelector,
         /// The delay
-        #[arg(value_name = "DURATION", value_parser = parse_duration)]
+        #[arg(value_name = "DURATION", value_parser = limits::DELAY.duration_parser())]
         by: Duration,
         /// A random delay on top, up to this much
-        #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+        #[arg(long, value_name = "DURATION", value_parser = limits::DELAY.duration_parser())]
         jitter: Option<Duration>,
     },
     /// Lose a share of the packets on a link
@@ -152,7 +152,7 @@ pub enum DropMessageCommand {
         #[arg(long, value_name = "BROKER")]
         broker: Option<BrokerSelector>,
         /// Number of messages to drop
-        #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+        #[arg(long, value_name = "N", default_value_t = 1, value_parser = limits::COUNTER.count_parser::<u32>(1))]
         count: u32,
     },
 }
@@ -178,7 +178,7 @@ pub enum InFlightMessageCommand {
         #[arg(value_name = "N")]
         id: u64,
         /// The delay
-        #[arg(value_name = "DURATION", value_parser = parse_duration)]
+        #[arg(value_name = "DURATION", value_parser = limits::DELAY.duration_parser())]
         by: Duration,
     },
 }
@@ -192,7 +192,7 @@ pub enum DiskFaultCommand {
         #[command(flatten)]
         who: BrokerSelector,
         /// The delay of each write
-        #[arg(value_name = "DURATION", value_parser = parse_duration)]
+        #[arg(value_name = "DURATION", value_parser = limits::DELAY.duration_parser())]
         by: Duration,
     },
     /// Fill a disk: every write fails
@@ -339,10 +339,10 @@ pub enum TopicCommand {
         #[arg(value_name = "NEW-TOPIC")]
         name: String,
         /// Number of partitions [default: the brokers' num.partitions]
-        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+        #[arg(long, value_name = "N", value_parser = limits::PARTITIONS.count_parser::<i32>(1))]
         partitions: Option<i32>,
         /// Replication factor [default: the brokers' default.replication.factor]
-        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+        #[arg(long, value_name = "N", value_parser = limits::REPLICAS.count_parser::<i16>(1))]
         replicas: Option<i16>,
         /// Replica assignment, partition by partition: 1:2:3,2:3:1
         #[arg(long, value_name = "IDS", conflicts_with_all = ["partitions", "replicas"])]
@@ -361,7 +361,7 @@ pub enum TopicCommand {
         #[arg(value_name = "TOPIC")]
         name: String,
         /// The new number of partitions
-        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+        #[arg(long, value_name = "N", value_parser = limits::PARTITIONS.count_parser::<i32>(1))]
         partitions: Option<i32>,
         /// A topic setting; separate several with commas
         #[arg(long = "set", value_name = "KEY=VALUE")]
@@ -373,7 +373,7 @@ pub enum TopicCommand {
         #[arg(value_name = "TOPIC")]
         name: String,
         /// The new replication factor
-        #[arg(value_name = "N", value_parser = clap::value_parser!(u16).range(1..1_000))]
+        #[arg(value_name = "N", value_parser = limits::REPLICAS.count_parser::<u16>(1))]
         replicas: u16,
         /// How they are copied.
         #[command(flatten)]
@@ -447,7 +447,7 @@ pub struct ReassignOptions {
     #[arg(long, value_name = "SIZE/s")]
     pub throttle: Option<ByteRate>,
     /// Move at most N partitions at the same time [default: all]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", value_parser = limits::COUNTER.count_parser::<u32>(1))]
     pub batch: Option<u32>,
 }
 
@@ -559,10 +559,10 @@ pub struct ProduceRecordsCommandArgs {
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub open_transaction: Option<String>,
     /// The time after which the coordinator aborts the open transaction (transaction.timeout.ms) [default: 1m]
-    #[arg(long, value_name = "DURATION", requires = "open_transaction", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", requires = "open_transaction", value_parser = limits::CLIENT_TIMEOUT.duration_parser())]
     pub transaction_timeout: Option<Duration>,
     /// Fail if the records are not acknowledged within this time [default: after 30s without progress]
-    #[arg(long, value_name = "DURATION", conflicts_with = "rate", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", conflicts_with = "rate", value_parser = limits::DURATION.duration_parser())]
     pub within: Option<Duration>,
 }
 
@@ -618,10 +618,10 @@ pub struct ProduceRecordOptions {
     #[arg(long, conflicts_with_all = ["value", "size"])]
     pub tombstone: bool,
     /// Generate records of this size
-    #[arg(long, value_name = "SIZE")]
+    #[arg(long, value_name = "SIZE", value_parser = limits::RECORD_SIZE.size_parser())]
     pub size: Option<ByteSize>,
     /// Number of records to generate [default: 1, with --rate unlimited]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = limits::RECORD_COUNT.count_parser::<u64>(1))]
     pub count: Option<u64>,
     /// Keep writing at this rate, and track every acknowledged record in the ledger
     #[arg(long, value_name = "N/s")]
@@ -642,7 +642,7 @@ pub struct ProduceRecordOptions {
     #[arg(long)]
     pub no_idempotence: bool,
     /// Give up a batch after this many retries [default: at its timeout]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = limits::COUNTER.count_parser::<u32>(0))]
     pub retries: Option<u32>,
 }
 
@@ -671,7 +671,7 @@ pub struct ConsumeOptions {
     #[arg(long = "where", value_name = "CONDITION", allow_hyphen_values = true)]
     pub condition: Option<String>,
     /// Stop after this number of records
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = limits::RECORDS_TO_READ.count_parser::<u64>(1))]
     pub max: Option<u64>,
     /// Wait for new records at the end
     #[arg(long)]
@@ -746,7 +746,7 @@ pub struct GroupMembershipArgs {
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub instance_id: Option<String>,
     /// The time without a heartbeat after which the group removes this member (session.timeout.ms)
-    #[arg(long, value_name = "DURATION", default_value = "10s", requires = "group", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "10s", requires = "group", value_parser = limits::CLIENT_TIMEOUT.duration_parser())]
     #[arg(help_heading = "Consumer group")]
     pub session_timeout: Duration,
     /// The group protocol

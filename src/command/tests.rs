@@ -427,7 +427,7 @@ fn any_comparison() -> impl Strategy<Value = ComparisonOp> {
 
 fn any_rate() -> impl Strategy<Value = RecordRate> {
     let per = prop_oneof![Just(RateTimeUnit::Second), Just(RateTimeUnit::Minute), Just(RateTimeUnit::Hour)];
-    (1..u32::MAX, per).prop_map(|(count, per)| RecordRate { count, per })
+    (1..=100_000_000_u32, per).prop_map(|(count, per)| RecordRate { count, per })
 }
 
 fn any_predicate() -> impl Strategy<Value = ClusterPredicate> {
@@ -504,9 +504,9 @@ fn any_produce() -> impl Strategy<Value = Command> {
     let rate = any_rate();
     let text = || proptest::option::of(".{0,12}");
     let load = (
-        proptest::option::of(1..u64::MAX),
+        proptest::option::of(1..=crate::limits::RECORD_COUNT.max),
         proptest::option::of(rate),
-        any::<u64>().prop_map(ByteSize),
+        (0..=crate::limits::RECORD_SIZE.max).prop_map(ByteSize),
         proptest::option::of(".{1,8}"),
     );
     let acks = prop_oneof![Just(Acks::All), Just(Acks::Leader), Just(Acks::None)];
@@ -568,7 +568,7 @@ fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
     prop_oneof![
         any::<bool>().prop_map(|internal| TopicCommand::List { internal }),
         any_name().prop_map(|name| TopicCommand::Describe { name }),
-        (any_name(), proptest::option::of(1..i32::MAX), proptest::option::of(1..9_i16), settings()).prop_map(
+        (any_name(), proptest::option::of(1..=1_000_000_i32), proptest::option::of(1..9_i16), settings()).prop_map(
             |(name, partitions, replicas, config)| {
                 TopicCommand::Create { name, partitions, replicas, assignment: None, config, if_not_exists: false }
             }
@@ -577,7 +577,7 @@ fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
             let assignment = Some(ReplicaAssignmentArg(replicas));
             TopicCommand::Create { name, partitions: None, replicas: None, assignment, config, if_not_exists: false }
         }),
-        (any_name(), 1..i32::MAX, settings()).prop_map(|(name, count, config)| TopicCommand::Alter {
+        (any_name(), 1..=1_000_000_i32, settings()).prop_map(|(name, count, config)| TopicCommand::Alter {
             name,
             partitions: Some(count),
             config
@@ -599,7 +599,7 @@ fn any_fault() -> impl Strategy<Value = Command> {
             .prop_map(|(link, per_million)| LinkFaultCommand::Lose { link, share: Percentage { per_million } }),
         (any_link(), 0..=1_000_000_u32)
             .prop_map(|(link, per_million)| LinkFaultCommand::Reorder { link, share: Percentage { per_million } }),
-        (any_link(), 1..u64::MAX)
+        (any_link(), 1..=crate::limits::BYTE_RATE.max)
             .prop_map(|(link, bytes)| LinkFaultCommand::Throttle { link, rate: ByteRate(ByteSize(bytes)) }),
         any_link().prop_map(|link| LinkFaultCommand::Hold { link }),
         any_link().prop_map(|link| LinkFaultCommand::Release { link }),
@@ -648,7 +648,7 @@ fn any_fault() -> impl Strategy<Value = Command> {
 }
 
 fn any_move() -> impl Strategy<Value = Command> {
-    let throttle = proptest::option::of((1..u64::MAX).prop_map(|bytes| ByteRate(ByteSize(bytes))));
+    let throttle = proptest::option::of((1..=crate::limits::BYTE_RATE.max).prop_map(|bytes| ByteRate(ByteSize(bytes))));
     let moving = (any::<bool>(), throttle, proptest::option::of(1..u32::MAX));
     let moving = moving.prop_map(|(plan, throttle, batch)| ReassignOptions { plan, throttle, batch }).boxed();
     let partitions = || proptest::collection::vec(any_partition(), 1..4);
@@ -731,7 +731,13 @@ fn any_command() -> impl Strategy<Value = Command> {
         any_access(),
         partitions().prop_map(|partitions| Command::Elect(ElectCommand::Unclean { partitions })),
         any_produce(),
-        (any_name(), any_start_position(), partition_numbers, proptest::option::of(1..u64::MAX), any::<[bool; 2]>())
+        (
+            any_name(),
+            any_start_position(),
+            partition_numbers,
+            proptest::option::of(1..u64::MAX / 2),
+            any::<[bool; 2]>()
+        )
             .prop_map(|(topic, from, partition, max, [follow, read_committed])| {
                 let membership = GroupMembershipArgs::default();
                 let rack = follow.then(|| topic.clone());

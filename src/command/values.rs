@@ -6,7 +6,7 @@
 //! Not here: whether a broker, topic or partition exists (the host knows), and valid topic names (the broker returns
 //! Kafka's error).
 
-use crate::BrokerSelector;
+use crate::{BrokerSelector, limits};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
@@ -350,6 +350,9 @@ impl FromStr for RecordRate {
             "h" | "hour" => RateTimeUnit::Hour,
             _ => return Err(error()),
         };
+
+        let unit = RecordRate { count: 1, per }.interval();
+        limits::RECORD_RATE.check(u64::from(count).div_ceil(unit.as_secs()))?;
         Ok(RecordRate { count, per })
     }
 }
@@ -373,7 +376,7 @@ impl FromStr for ByteRate {
     type Err = String;
     fn from_str(text: &str) -> Result<ByteRate, String> {
         match text.strip_suffix("/s").unwrap_or(text).parse::<ByteSize>() {
-            Ok(size) if size.0 > 0 => Ok(ByteRate(size)),
+            Ok(size) if size.0 > 0 => limits::BYTE_RATE.check(size.0).map(|()| ByteRate(size)),
             _ => Err(format!("`{text}` is not a throughput: write 64KiB/s or 1MiB/s")),
         }
     }
@@ -504,8 +507,10 @@ impl FromStr for SkewMillis {
             None => (false, text.strip_prefix('+').unwrap_or(text)),
         };
         let error = || format!("`{text}` is not a skew: write +5s (ahead) or -500ms (behind)");
-        let millis =
-            parse_duration(size).ok().and_then(|size| i64::try_from(size.as_millis()).ok()).ok_or_else(error)?;
+        let size = parse_duration(size).map_err(|_| error())?;
+        limits::CLOCK_SKEW.check_duration(size)?;
+
+        let millis = i64::try_from(size.as_millis()).map_err(|_| error())?;
         Ok(SkewMillis { millis: if behind { -millis } else { millis } })
     }
 }

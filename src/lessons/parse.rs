@@ -20,7 +20,8 @@ use crate::quotes::{join_paragraphs, parse_question};
 use crate::variables::{draw_variables, replace_variables};
 use kafkarium_base::config::Timing;
 use kafkarium_base::prng::Prng;
-use kafkarium_command::values::{SpeedFactor, parse_duration};
+use kafkarium_command::limits::SIMULATED_TIME;
+use kafkarium_command::values::SpeedFactor;
 use kafkarium_command::{Command, CommandParseError, parse_line};
 use kafkarium_view::incident_model::IncidentEvidence;
 use kafkarium_view::lesson_model::{
@@ -428,7 +429,7 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
     match verb {
         // A lesson's time passes only while a command runs, so `run until` is the same as `wait`.
         "run" if !rest.is_empty() && !rest.starts_with("until") => {
-            parse_duration(rest).map(LessonScriptAction::Advance)
+            SIMULATED_TIME.duration_parser()(rest).map(LessonScriptAction::Advance)
         }
         "run" | "pause" | "step" | "rewind" | "branch" | "url" if !rest.starts_with("until") => {
             Err(format!("`{verb}` is for the reader of a lesson: write `run 2s`"))
@@ -452,6 +453,7 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
             if command.is_console_local() {
                 return Err(format!("`{verb}` is about a console, not about a cluster"));
             }
+            command.check_simulated_time()?;
             Ok(LessonScriptAction::Command(Box::<Command>::new(command)))
         }
     }

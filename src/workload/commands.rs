@@ -119,6 +119,10 @@ pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrSt
             ),
         },
         ProduceOrStopCommand::Records(produce) => {
+            if let Err(reason) = produce.check_limits() {
+                return Reply::failed(reason);
+            }
+
             let Some(rate) = produce.records.rate else { return clients.produce_once(produce) };
             let name = produce.workload_name();
             let topic = &produce.topic;

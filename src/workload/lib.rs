@@ -3,7 +3,7 @@
 //! They are state machines. The simulator drives them, and the crate `tasks` runs them on sockets.
 //! The [`ledger`](kafkarium_view::ledger) tracks the records of loads.
 //!
-//! Invariants: the number of records in flight is bounded, so a cluster that is down does not fill the memory. A load waits for its consumers, so
+//! Invariants: the records in flight are bounded in number and in bytes, so a cluster that is down does not fill the memory. A load waits for its consumers, so
 //! that every record is tracked. While the cluster is paused nothing is produced, and with a lower speed less.
 //!
 //! Not here: the protocol (`client`), connections (`net`), the fate of records (`ledger`).
@@ -35,6 +35,15 @@ use std::time::Duration;
 pub const DEMO: &str = "demo";
 /// After this long without success a command that writes or reads gives up.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The most records that a producer has in flight, and the most bytes.
+const IN_FLIGHT_MAX: u64 = 5_000;
+const IN_FLIGHT_BYTES_MAX: u64 = 64 << 20;
+
+/// How many records of a size may be in flight: at least one.
+pub(crate) fn in_flight_limit(record_bytes: u64) -> u64 {
+    (IN_FLIGHT_BYTES_MAX / record_bytes).clamp(1, IN_FLIGHT_MAX)
+}
 
 /// Kafka's number for `acks`.
 pub(crate) fn acks_number(acks: Acks) -> i16 {

@@ -1,26 +1,25 @@
 //! A background producer with a constant rate, which reports each record to the ledger.
 //!
-//! Invariants: at most `IN_FLIGHT_MAX` records are unacknowledged, and no more are sent then. Every record has its
+//! Invariants: no record is sent while too many are unacknowledged (`in_flight_limit`). Every record has its
 //! tag. A load that is stopped waits a moment for acknowledgements, so that its ledger is complete.
 //!
 //! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over TCP, or the clients
 //! of a simulated cluster.
 
-use crate::{ClockSpeed, LoadRecordSource, RecordPacer, acks_number};
+use crate::{ClockSpeed, LoadRecordSource, RecordPacer, acks_number, in_flight_limit};
 use bytes::Bytes;
 use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::ProduceRecordsCommandArgs;
+use kafkarium_command::limits::RECORD_OVERHEAD_BYTES;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
 use std::fmt::Arguments;
 use std::time::Duration;
 
-/// The most records in flight.
-const IN_FLIGHT_MAX: usize = 5_000;
 /// A record that no broker acknowledges is given up after this long, in milliseconds.
 const DELIVERY_TIMEOUT_MS: u64 = 30_000;
 /// A topic that is gone is tried again after this long, in milliseconds.
@@ -159,10 +158,21 @@ impl LoadProducer {
         self.missing_topics.retain(|_, stopped_at| *stopped_at > now);
         let due = self.pacer.take_due_count(elapsed, speed);
         self.next_send_at = now + self.pacer.next_delay(self.tick, speed);
-        for _ in 0..due.min(self.source.record_limit().map_or(u64::MAX, |count| count - self.last_number)) {
+        let due = due.min(self.source.record_limit().map_or(u64::MAX, |count| count - self.last_number));
+        let last_due = self.last_number + due;
+
+        let limit = in_flight_limit(self.record_bytes());
+        while self.last_number < last_due && (self.producer.pending_count() as u64) < limit {
             self.last_number += 1;
-            self.send_next_record(now, wall_ms);
+            if !self.send_next_record(now, wall_ms) && self.source.command().is_some() {
+                // Its only topic is gone, so the other records would be made in vain too.
+                break;
+            }
         }
+        // They are only counted, since a high rate makes millions due at once.
+        self.status.skipped += last_due - self.last_number;
+        self.last_number = last_due;
+
         if self.source.record_limit() == Some(self.last_number) {
             self.stop(now);
         }
@@ -178,11 +188,17 @@ impl LoadProducer {
         self.source.topics()
     }
 
-    fn send_next_record(&mut self, now: Instant, wall_ms: i64) {
-        let Some(mut record) = self.source.generate_record(self.last_number, wall_ms) else { return };
-        if self.producer.pending_count() >= IN_FLIGHT_MAX || self.missing_topics.contains_key(&record.topic) {
+    /// An estimate of the bytes of one record.
+    pub fn record_bytes(&self) -> u64 {
+        self.source.command().map_or(RECORD_OVERHEAD_BYTES, ProduceRecordsCommandArgs::record_bytes)
+    }
+
+    /// Returns whether it has sent the record.
+    fn send_next_record(&mut self, now: Instant, wall_ms: i64) -> bool {
+        let Some(mut record) = self.source.generate_record(self.last_number, wall_ms) else { return false };
+        if self.missing_topics.contains_key(&record.topic) {
             self.status.skipped += 1;
-            return;
+            return false;
         }
         let tag = LedgerTag { load: self.id, number: self.last_number };
         record.headers.push((TAG_HEADER.to_owned(), Some(Bytes::from(tag.to_string()))));
@@ -191,6 +207,7 @@ impl LoadProducer {
         // The producer counts what it was given; the tag counts what was due. They differ by what was skipped.
         self.in_flight.insert(sent, (self.last_number, topic));
         self.status.sent += 1;
+        true
     }
 
     /// Reports the results of records to the ledger, and failed records to `log`.

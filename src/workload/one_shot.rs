@@ -5,7 +5,7 @@
 //!
 //! Not here: background producers (`load`), and following a topic (`tail`).
 
-use super::acks_number;
+use super::{acks_number, in_flight_limit};
 use crate::any_consumer::AnyConsumer;
 use crate::open_transaction::OpenTxnProducer;
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use kafkarium_client::consumer::{ConsumerRecord, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
+use kafkarium_command::limits::REPLY_BYTES;
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceFormInput, ProduceRecordsCommandArgs, Reply};
@@ -26,8 +27,8 @@ use std::convert::Infallible;
 use std::fmt::Write;
 use std::time::Duration;
 
-/// The most records in flight.
-const IN_FLIGHT_MAX: u64 = 5_000;
+/// What a record adds to a reply besides its key, value and headers, in bytes.
+const REPLY_OVERHEAD_BYTES: u64 = 256;
 /// How often a reader checks whether it has waited long enough, in milliseconds.
 const CHECK_INTERVAL_MS: u64 = 100;
 
@@ -159,7 +160,8 @@ impl OneShotProducer {
     ) -> Result<(), E> {
         match &mut self.producer {
             PlainOrHangingProducer::Plain(producer) => {
-                while self.sent < self.job.count && (producer.pending_count() as u64) < IN_FLIGHT_MAX {
+                let limit = in_flight_limit(self.job.template.record_bytes());
+                while self.sent < self.job.count && (producer.pending_count() as u64) < limit {
                     self.sent += 1;
                     producer.send(now_ms, encode(self.job.generate_record(self.sent, wall_ms))?);
                 }
@@ -285,7 +287,8 @@ pub fn to_start_offset(from: ConsumeStartPosition, wall_ms: i64) -> StartOffset 
         ConsumeStartPosition::Offset(offset) => StartOffset::Offset(offset),
         ConsumeStartPosition::Last(count) => StartOffset::LastRecords(count),
         ConsumeStartPosition::Ago(ago) => {
-            StartOffset::Timestamp(wall_ms - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))
+            // Negative timestamps have other meanings in Kafka's protocol.
+            StartOffset::Timestamp(wall_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0))
         }
         ConsumeStartPosition::Timestamp(moment) => StartOffset::Timestamp(moment),
     }
@@ -298,6 +301,8 @@ pub struct OneShotConsumer {
     consume: ConsumeOptions,
     filter: RecordFilter,
     records: Vec<ConsumerRecord>,
+    /// What they take in the reply.
+    reply_bytes: u64,
     /// When something came last.
     last_record_at: Instant,
     /// Since when it has been a member without partitions.
@@ -315,6 +320,7 @@ impl OneShotConsumer {
             consume,
             filter: filter.clone().unwrap_or_default(),
             records: Vec::new(),
+            reply_bytes: 0,
             last_record_at: now,
             unassigned_since: None,
             check_at: now,
@@ -353,7 +359,8 @@ impl OneShotConsumer {
     /// Takes as many fetched records as may still be needed; `None` if there are none.
     pub fn take_fetched(&mut self, now: Instant) -> Option<Vec<ConsumerRecord>> {
         let wanted = self.consume.records_to_take(self.max_records() - self.records.len());
-        let fetched = self.outcome.is_none().then(|| self.reader.take_records(wanted)).filter(|all| !all.is_empty())?;
+        let is_reading = self.outcome.is_none() && !self.is_reply_full();
+        let fetched = is_reading.then(|| self.reader.take_records(wanted)).filter(|all| !all.is_empty())?;
         self.last_record_at = now;
         Some(fetched)
     }
@@ -362,8 +369,16 @@ impl OneShotConsumer {
     pub fn keep_if_matching(&mut self, record: ConsumerRecord, to_text: impl FnOnce(&ConsumerRecord) -> DisplayRecord) {
         let is_needed = self.records.len() < self.max_records();
         if is_needed && (self.filter.is_match_all() || self.filter.matches(&to_text(&record))) {
+            let fields = &record.record;
+            let length = |bytes: &Option<Bytes>| bytes.as_ref().map_or(0, Bytes::len);
+            let headers: usize = fields.headers.iter().map(|(name, value)| name.len() + length(value)).sum();
+            self.reply_bytes += (length(&fields.key) + length(&fields.value) + headers) as u64 + REPLY_OVERHEAD_BYTES;
             self.records.push(record);
         }
+    }
+
+    fn is_reply_full(&self) -> bool {
+        self.reply_bytes > REPLY_BYTES.max
     }
 
     fn max_records(&self) -> usize {
@@ -387,6 +402,12 @@ impl OneShotConsumer {
         self.outcome = match self.reader.take_errors().into_iter().next() {
             Some(error) => Some(Err(OneShotError { code: error.code(), reason: error.message })),
             None if self.records.len() >= self.max_records() || is_at_end || is_idle => Some(Ok(())),
+            // A member has committed its records, so it has to return them. The group's next reader continues there.
+            None if self.is_reply_full() && self.consume.membership.group.is_some() => Some(Ok(())),
+            None if self.is_reply_full() => {
+                let reason = format!("{}: use --max, or `kafkarium consume`", REPLY_BYTES.refusal());
+                Some(Err(OneShotError::without_code(reason)))
+            }
             None if silence > super::COMMAND_TIMEOUT && self.records.is_empty() && !self.consume.follow => {
                 let reason = self.reader.stall_reason(&self.consume).or_else(|| failure.map(str::to_owned));
                 Some(Err(OneShotError::without_code(reason.unwrap_or_else(|| "no leader answers".to_owned()))))
@@ -504,6 +525,32 @@ mod tests {
         let sized = generate_record(&produce("produce orders --size 1KiB --partition 2"), 1, 5);
         assert_eq!(generate_record(&produce("produce orders --key a --tombstone"), 1, 5).value, None);
         assert_eq!((sized.value.map(|value| value.len()), sized.partition), (Some(1_024), Some(2)));
+    }
+
+    #[test]
+    fn large_records_wait_until_earlier_ones_are_acknowledged() {
+        let job = OneShotProduceSpec::from_command(&produce("produce orders --size 30MiB --count 1000"));
+        let mut producer = OneShotProducer::new(job);
+        producer.queue_records(0, 0);
+        assert_eq!(producer.sent, 2);
+    }
+
+    #[test]
+    fn a_reader_ends_at_the_limit_of_its_reply_and_a_member_keeps_its_records() {
+        let value = Some(Bytes::from(vec![0; 1 << 20]));
+        let record = Record { offset: 3, timestamp: 9, key: None, value, headers: Vec::new() };
+        let read = ConsumerRecord { partition: TopicPartition::new("orders", 1), record, leader_epoch: 0 };
+        for (line, is_success) in [("consume orders", false), ("consume orders --group mail", true)] {
+            let Ok(Command::Consume(ConsumeCommand::Records(consume))) = parse_line(line) else { panic!("{line}") };
+            let consumer = AnyConsumer::new(&consume, ConsumerOptions::default(), || "m-1".to_owned());
+            let mut reader = OneShotConsumer::new(consumer, consume, Instant::ZERO, 0);
+            for _ in 0..256 {
+                assert!(reader.outcome().is_none(), "{line}");
+                reader.keep_if_matching(read.clone(), to_display_record);
+                reader.update_outcome(Instant::ZERO, None);
+            }
+            assert_eq!(reader.outcome().map(|outcome| outcome.is_ok()), Some(is_success), "{line}");
+        }
     }
 
     #[test]

@@ -25,6 +25,7 @@ mod formats;
 mod hosts;
 mod http;
 mod kafka_clients;
+mod limits;
 mod live;
 mod mutants;
 mod recording;

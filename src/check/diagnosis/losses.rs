@@ -86,7 +86,8 @@ impl<'a> Diagnosis<'a> {
             let has_continued = traffic.output_writes().any(|write| !commit.follows(write) && write.at_ms <= *end_ms);
             matches!(how, Interruption::Exited(_)) && *end_ms <= commit.at_ms + EXIT_DELAY_MS && !has_continued
         });
-        let has_left = traffic.leaves.iter().any(|at_ms| (commit.at_ms..=commit.at_ms + LEAVE_DELAY_MS).contains(at_ms));
+        let has_left =
+            traffic.leaves.iter().any(|at_ms| (commit.at_ms..=commit.at_ms + LEAVE_DELAY_MS).contains(at_ms));
 
         match (ends_at_once, has_left) {
             (true, true) => CommitTiming::AtClose,

@@ -2,7 +2,8 @@
 
 use super::{COMMIT_INTERVAL_MS, DELAY_MS, FAULT_MS, OutputTarget, StepResult};
 use super::{
-    has_committed_unfinished, hold_if, hold_under_load, is_output, no_trigger, output_targets, publishes_output, wait_for_output,
+    has_committed_unfinished, hold_if, hold_under_load, is_output, no_trigger, output_targets, publishes_output,
+    wait_for_output,
 };
 use crate::options::CheckError;
 use crate::run::{CheckRun, Interruption};

@@ -7,6 +7,7 @@ use crate::cli::exit::ExitStatus;
 use crate::cli::grouped_help;
 use clap::builder::PossibleValue;
 use clap::{Arg, Command};
+use kafkarium_command::limits::{LIMITS, RECORD_OVERHEAD_BYTES};
 use kafkarium_command::manual::{CONDITIONS, ManualSection, SECTIONS};
 use kafkarium_command::{ArgumentDoc, CommandDoc, command_docs};
 use std::fmt::Write as _;
@@ -128,6 +129,7 @@ pub(crate) fn render_page(grammar: &Command) -> String {
     }
     write_shared_options(&mut text, &shared);
     write_language_section(&mut text, &docs, grammar);
+    write_limits(&mut text);
     text.push_str("\n## Exit codes\n\n| code | meaning |\n|---|---|\n");
     for (_, code, meaning) in ExitStatus::ALL {
         append_fmt(&mut text, format_args!("| {code} | {meaning} |\n"));
@@ -141,6 +143,23 @@ pub(crate) fn render_page(grammar: &Command) -> String {
         }
     }
     text
+}
+
+/// The table of the limits of the command language.
+fn write_limits(text: &mut String) {
+    text.push_str("\n### Limits\n\nA command refuses a larger value at once.\n\n| quantity | at most | arguments |\n|---|---:|---|\n");
+    for limit in LIMITS {
+        let arguments: Vec<String> = limit.arguments.iter().map(|argument| format!("`{argument}`")).collect();
+        append_fmt(text, format_args!("| {} | {} | {} |\n", limit.subject, limit.max_text(), arguments.join(", ")));
+    }
+
+    let notes = format!(
+        "The data of `produce` is its number of records times their size, with {RECORD_OVERHEAD_BYTES} bytes more for each. The \
+         program's own `produce` and `consume` have no limit of data. At the limit of its reply `consume` fails, and with `--group` \
+         returns the records so far. The limit of simulated time applies to `wait`, `chaos` and `rewind --to` too. A full simulated \
+         cluster stops its loads, and its `speed` is 0.01 to 1000. Brokers check settings, and create at most 10,000 partitions at once."
+    );
+    append_paragraph(text, &notes);
 }
 
 /// The table of the options that several commands have.

@@ -153,6 +153,11 @@ impl LessonPlayer {
         }
     }
 
+    /// The line that the next step runs; `None` if that step is text.
+    pub fn next_line(&self) -> Option<&LessonScriptLine> {
+        if let LessonStepKind::Line(line) = self.next_step_kind() { Some(line) } else { None }
+    }
+
     /// The index of the scene of the last played step.
     pub(crate) fn scene_index(&self) -> usize {
         match self.steps[self.play_next.saturating_sub(1)] {

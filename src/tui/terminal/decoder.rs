@@ -29,7 +29,9 @@ pub(super) enum TerminalEvent {
     Mouse(MouseEvent),
     Paste(String),
     /// The response to the query for the background (OSC 11).
-    Background { is_light: bool },
+    Background {
+        is_light: bool,
+    },
     /// The response to the query for the cursor. Columns count from 1.
     CursorColumn(u16),
 }
@@ -42,9 +44,14 @@ enum State {
     /// After ESC, in the same read.
     Escape,
     /// A read has ended with ESC. `is_reported`: the timeout has made it a key.
-    LoneEscape { is_reported: bool },
+    LoneEscape {
+        is_reported: bool,
+    },
     /// After ESC and a byte of a later read. The next byte shows whether they begin a sequence, or are two keys.
-    LateIntroducer { introducer: u8, is_reported: bool },
+    LateIntroducer {
+        introducer: u8,
+        is_reported: bool,
+    },
     /// After ESC and the byte that begins a control string. Alt with that key sends the same.
     StringIntroducer(u8),
     /// Within `ESC [` or `ESC O`, up to the final byte.
@@ -57,7 +64,9 @@ enum State {
     String,
     StringEscape,
     /// Within a bracketed paste, after this many bytes of its end marker.
-    Paste { matched: usize },
+    Paste {
+        matched: usize,
+    },
 }
 
 /// A state machine over the bytes of a terminal.

@@ -26,6 +26,7 @@ use crate::run::{SimPhase, SimRun};
 use crate::world::World;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::with_http_url;
+use kafkarium_command::limits::{SIMULATED_BYTES, SIMULATED_TIME};
 use kafkarium_command::values::ApiNameArg;
 use kafkarium_command::{
     ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput,
@@ -76,6 +77,8 @@ pub struct InteractiveSim {
     replies: Vec<ConsoleCommandReply>,
     query_reply: Option<(String, Reply)>,
     has_reported_end: bool,
+    /// How many of the loads that a full cluster has stopped were reported.
+    reported_stopped_loads: u32,
     tails: BTreeMap<TailId, SimTailReader>,
     /// The last forecast of messages, with its key.
     prediction: Option<(PredictionCacheKey, Vec<NetworkMessageRow>)>,
@@ -138,6 +141,7 @@ impl InteractiveSim {
             replies: Vec::new(),
             query_reply: None,
             has_reported_end: false,
+            reported_stopped_loads: 0,
             tails: BTreeMap::new(),
             prediction: None,
             breakpoints: BTreeSet::new(),
@@ -218,6 +222,7 @@ impl InteractiveSim {
 
     /// Advances virtual time by real time multiplied by the speed. True if more is due than one round handles.
     pub fn advance(&mut self, real: Duration) -> bool {
+        self.report_stopped_loads();
         self.advance_lesson_timer(real);
         if self.is_paused || self.advance_lesson(real) {
             return false;
@@ -423,6 +428,11 @@ impl InteractiveSim {
             (None, Some(to)) => Instant::ZERO + to,
             (None, None) => self.timeline.latest_time(),
         };
+        if let Err(refusal) =
+            SIMULATED_TIME.check_duration(moment.duration_since(moment.min(self.timeline.latest_time())))
+        {
+            return Reply::failed(refusal);
+        }
         if end && !self.timeline.is_in_the_past() {
             return Reply::failed("this is the latest moment already");
         }
@@ -453,6 +463,15 @@ impl InteractiveSim {
         let now = self.timeline.now();
         let earliest = Instant::from_millis(now.as_millis().saturating_sub(AHEAD_MAX_MS));
         self.target_time = if self.is_paused { now } else { self.target_time.max(earliest) };
+    }
+
+    fn report_stopped_loads(&mut self) {
+        let stopped = self.timeline.world().loads_stopped_when_full;
+        if std::mem::replace(&mut self.reported_stopped_loads, stopped) < stopped {
+            let reason = format!("a load has stopped: {}", SIMULATED_BYTES.refusal());
+            let hint = "delete a topic, or lower its retention".to_owned();
+            self.push_reply(SubmittedCommandId(0), "produce", ConsoleCommandOutcome::Failed { reason, hint });
+        }
     }
 
     fn pause_if_finished(&mut self) {

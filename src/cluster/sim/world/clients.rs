@@ -423,10 +423,12 @@ impl World {
         let is_source_quiet = self.clients.values().all(|other| other.is_processor() || other.has_stopped_writing(now));
         let ledger = if client.as_workload().is_some() { &mut self.command_ledger } else { &mut self.ledger };
         let mut cx = ClientContext { now, wall: wall_time(now), is_quiet, is_source_quiet, ledger };
+        let sent_bytes = super::memory_limit::load_bytes(client);
         client.feed_client(&cx);
         let output = client.state_machine_mut(now).map(|inner| inner.poll(now.as_millis())).unwrap_or_default();
         let trace = &mut self.trace;
         client.collect_results(&mut cx, &mut |line| trace.add_line(now, format_args!("client {} {line}", id.0)));
+        self.stop_load_if_full(client, sent_bytes);
         if let Some(pause) = client.take_stall_duration() {
             client.is_paused = true;
             self.schedule(now + pause, ScheduledSimEvent::ClientResume { client: id });

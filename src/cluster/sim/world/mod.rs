@@ -10,6 +10,7 @@ mod event_targets;
 mod expiry;
 mod fault_effects;
 mod membership;
+mod memory_limit;
 mod names;
 pub(crate) mod network;
 mod node;
@@ -160,6 +161,8 @@ pub struct World {
     ack_audit: Option<ack_audit::SimAckAudit>,
     /// Whether faults may exceed Kafka's contract, so that records can be lost.
     pub may_lose_records: bool,
+    /// How many loads were stopped because the cluster had reached its limit of data.
+    pub loads_stopped_when_full: u32,
     /// One line per event.
     pub trace: SimTrace,
     queue: BTreeMap<(Instant, u64), ScheduledSimEvent>,
@@ -226,6 +229,7 @@ impl World {
             command_ledger: Ledger::default(),
             ack_audit: None,
             may_lose_records: false,
+            loads_stopped_when_full: 0,
             trace: SimTrace::default(),
             queue: BTreeMap::new(),
             last_event_number: FIRST_EVENT_NUMBER,

@@ -34,6 +34,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The steps between two calls of [`SimTimeline::on_progress`].
+const PROGRESS_STEPS: u64 = 32;
+
 /// A rule that was broken, and when.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TimedViolation {
@@ -96,6 +99,8 @@ pub struct SimTimeline {
     /// The observer's view; `None` without an observer.
     observer: Option<Box<SimObserver>>,
     undo: UndoStack,
+    /// Gets the virtual time every few steps, so that a host can show the progress of a long command.
+    pub on_progress: fn(Instant),
 }
 
 impl SimTimeline {
@@ -116,12 +121,13 @@ impl SimTimeline {
             failed_assertion: None,
             observer: None,
             undo: UndoStack::default(),
+            on_progress: |_| {},
         }
     }
 
     /// A copy of this moment that cannot go back, and has no observer.
     pub fn clone_without_history(&self) -> SimTimeline {
-        SimTimeline { undo: self.undo.clone(), ..SimTimeline::new(self.run.clone()) }
+        SimTimeline { undo: self.undo.clone(), on_progress: self.on_progress, ..SimTimeline::new(self.run.clone()) }
     }
 
     /// A timeline at its beginning, with an observer.
@@ -489,6 +495,9 @@ impl SimTimeline {
         };
         if !matches!(outcome, Ok(None)) {
             self.steps += 1;
+        }
+        if self.steps.is_multiple_of(PROGRESS_STEPS) {
+            (self.on_progress)(self.now());
         }
         self.update_latest_position();
         let outcome = outcome.unwrap_or_else(|violation| {

@@ -7,6 +7,7 @@
 use super::SimDisk;
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::ids::PartitionId;
 
 /// What a batch takes besides its bytes: an entry in each of the two images.
 const BATCH_OVERHEAD_BYTES: u64 = 272;
@@ -20,6 +21,13 @@ impl SimDisk {
     /// The memory of the batches in all logs.
     pub(crate) fn stored_bytes(&self) -> u64 {
         memory_bytes(self.live.logs.values().flat_map(|log| log.batches.iter()))
+    }
+
+    /// The same for each partition.
+    pub(crate) fn stored_bytes_by_partition(&self) -> impl Iterator<Item = (PartitionId, u64)> {
+        let logs =
+            self.live.partitions.iter().filter_map(|(partition, log)| Some((*partition, self.live.logs.get(log)?)));
+        logs.map(|(partition, log)| (partition, memory_bytes(log.batches.iter())))
     }
 
     /// The memory of the batches that a write is about to remove or replace.

@@ -16,6 +16,7 @@ mod tests;
 
 use kafkarium_client::ClientRequestError;
 use kafkarium_cluster::execute::{ExecutedCommand, execute_undoable};
+use kafkarium_command::limits::SIMULATED_BYTES;
 use kafkarium_command::values::KeyValueArg;
 pub(crate) use query::newest_image;
 use query::{awaits_coordinator, find_coordinator};
@@ -53,6 +54,10 @@ const STARTUP_TIMEOUT_MS: u64 = 10_000;
 
 /// Executes a command.
 pub(crate) fn execute(timeline: &mut SimTimeline, command: &Command) -> ExecutedCommand {
+    if let Err(reason) = check_limits(timeline.world(), command) {
+        return ExecutedCommand { reply: Reply::failed(reason), opposite: None };
+    }
+
     let makes_topics = matches!(
         command,
         Command::Demo
@@ -68,6 +73,15 @@ pub(crate) fn execute(timeline: &mut SimTimeline, command: &Command) -> Executed
         timeline.world().topic_config("").is_some_and(|config| config.unclean_leader_election_enable);
     timeline.run_mut().world.may_lose_records |= is_unclean_by_default || may_lose_records(command);
     execute_undoable(timeline, command)
+}
+
+/// Checks the time and the memory that a command would take.
+fn check_limits(world: &World, command: &Command) -> Result<(), String> {
+    let Command::Produce(ProduceOrStopCommand::Records(produce)) = command else {
+        return command.check_simulated_time();
+    };
+    let bytes = world.stored_bytes().saturating_add(produce.immediate_bytes());
+    SIMULATED_BYTES.check(bytes).map_err(|refusal| format!("{refusal}, because its disks are in memory"))
 }
 
 /// Whether a command may destroy more than Kafka's contract survives, or allow an election that does.
