@@ -117,11 +117,18 @@ impl DiskStoreShared {
         self.closing.load(Ordering::Acquire) || self.is_killed()
     }
 
-    /// Sleeps as long as the disk is slow; not on the broker's thread.
+    /// Sleeps as long as the disk is slow; not on the broker's thread. The end of the fault or of the store ends the sleep,
+    /// however long the delay is.
     pub(crate) fn sleep_injected_delay(&self) {
-        let delay_ms = self.delay_ms.load(Ordering::Relaxed);
-        if delay_ms > 0 {
-            std::thread::sleep(Duration::from_millis(delay_ms));
+        const POLL_MS: u64 = 50;
+        let mut slept_ms = 0;
+        loop {
+            let step_ms = self.delay_ms.load(Ordering::Relaxed).saturating_sub(slept_ms).min(POLL_MS);
+            if step_ms == 0 || slept_ms > 0 && self.is_stopping() {
+                return;
+            }
+            std::thread::sleep(Duration::from_millis(step_ms));
+            slept_ms += step_ms;
         }
     }
 

@@ -1,7 +1,8 @@
 //! Each argument of [`LIMITS`] gets its largest value, under a cap on memory, and the cluster keeps answering. A unit test of the
 //! command language checks that the table has every quantity of the grammar.
 
-use crate::support::{ChildProcess, eventually, isolated_command, program_path};
+use crate::support::child_process::ChildProcess;
+use crate::support::{eventually, isolated_command, program_path};
 use kafkarium_command::limits::{LIMITS, SIMULATED_TIME, STEPS};
 use std::fs;
 use std::path::Path;
@@ -74,10 +75,15 @@ fn a_live_cluster_answers_after_each_largest_value() {
         let output = capped(home.path()).args(["ctl", "--socket", "control"]).args(line.split(' ')).output();
         output.expect("it runs")
     };
-    assert!(ctl(TOPIC).status.success());
+    for line in
+        [TOPIC, "disk slow 1,2,3 365days", "! produce orders --within 200ms", "heal", "produce orders --within 60s"]
+    {
+        assert_eq!(ctl(line.trim_start_matches("! ")).status.success(), !line.starts_with('!'), "{line}");
+    }
 
-    // `chaos` takes real time, and no memory.
-    for line in lines_with_largest_values().iter().filter(|line| !line.starts_with("chaos")) {
+    // These take real time: a message in flight keeps its delay after `heal`.
+    let is_instant = |line: &&String| !line.starts_with("chaos") && !line.starts_with("link delay");
+    for line in lines_with_largest_values().iter().filter(is_instant) {
         kafkarium_command::parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
         ctl(line);
         for line_after in ["produce stop", "heal", "topic describe orders"] {

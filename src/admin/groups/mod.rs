@@ -284,9 +284,9 @@ fn resolve_reset_offsets(
     }
     let timestamp_ms = match to {
         ConsumeStartPosition::Timestamp(at_ms) => Some(at_ms),
-        ConsumeStartPosition::Ago(ago) => {
-            transport.wall_ms().map(|now_ms| now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)))
-        }
+        ConsumeStartPosition::Ago(ago) => transport
+            .wall_ms()
+            .map(|now_ms| now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0)),
         _ => None,
     };
     let at_timestamp = timestamp_ms.map(|at_ms| topics::list_offsets(topic, at_ms, transport)).unwrap_or_default();

@@ -266,7 +266,7 @@ fn fetch_offset_ranges(
     let moment = |from: ConsumeStartPosition| match from {
         ConsumeStartPosition::Timestamp(at_ms) => Some(at_ms),
         ConsumeStartPosition::Ago(ago) => {
-            Some(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)))
+            Some(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0))
         }
         _ => None,
     };

@@ -157,7 +157,8 @@ fn write_limits(text: &mut String) {
         "The data of `produce` is its number of records times their size, with {RECORD_OVERHEAD_BYTES} bytes more for each. The \
          program's own `produce` and `consume` have no limit of data. At the limit of its reply `consume` fails, and with `--group` \
          returns the records so far. The limit of simulated time applies to `wait`, `chaos` and `rewind --to` too. A full simulated \
-         cluster stops its loads, and its `speed` is 0.01 to 1000. Brokers check settings, and create at most 10,000 partitions at once."
+         cluster stops its loads, and its `speed` is 0.01 to 1000. Brokers check settings, and create at most 10,000 partitions at once. \
+         A message that is in flight keeps its delay after `heal`, and later ones wait behind it."
     );
     append_paragraph(text, &notes);
 }
