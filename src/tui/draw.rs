@@ -3,7 +3,7 @@
 //! ```text
 //! kafkarium  local · 5 brokers  y localhost:9092,…                 ● LIVE  12:04:31.520
 //! 1 Cluster  2 Partition  3 Wire …
-//!  FAILOVER  Broker 2 died 2.4 s ago. 3 partitions have new leaders.             w why?
+//!  FAILOVER  Broker 2 died 2.4 s ago. 3 partitions got new leaders. +1 more      w why?
 //! ▲ ledger  …
 //! (screen)
 //! Timeline ─────────────────────────────────────────────────────────────────────────────

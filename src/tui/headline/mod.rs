@@ -203,7 +203,7 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
 
         Problem::NoLeader { .. } => partitions::leaderless_headline(shown),
         Problem::StaleLeader(_) => sentences_headline("ZOMBIE LEADER", shown),
-        Problem::Stalled { partition, .. } => partitions::stalled_headline(shown, partition),
+        Problem::Stalled { partition, count } => partitions::stalled_headline(shown, partition, count.shortened()),
         Problem::UnreadableRecords(_) => sentences_headline("NOT READABLE", shown),
         Problem::UnderReplicated { .. } => partitions::under_replicated_headline(shown),
         Problem::Reassigning(_) => partitions::reassignment_headline(view),

@@ -1,6 +1,8 @@
 //! Headlines about brokers and dedicated controllers that are down, start, or catch up.
 
-use super::sentence::{HeadlineSpan, StatusHeadline, error_span, fit_sentences, new_headline, plain_span, strong_span};
+use super::sentence::{
+    HeadlineSpan, HeadlineTextTone, StatusHeadline, error_span, fit_sentences, new_headline, plain_span, strong_span,
+};
 use super::{ShownFinding, attached, diagnosis, symptom_span};
 use crate::numbers::{format_count, format_duration, pluralize};
 use kafkarium_view::assessment::{Finding, Problem, Remedy, describe_root_cause, nodes_down_with};
@@ -164,9 +166,16 @@ pub(super) fn failover_headline(shown: ShownFinding<'_>, outage: &OutageSummary)
     };
 
     let [mut short, medium, long] = fit_sentences(subject, &further, None);
-    if short.len() == 1 && leaderless.is_none() {
-        let new_leaders = pluralize(u64::from(outage.elected), "new leader");
-        short.push(plain_span(format!(" {new_leaders}{}.", if is_lossless { ", nothing lost" } else { "" })));
+    match leaderless {
+        // The harm matters more than its cause.
+        Some(leaderless) if short.get(1).is_none_or(|(tone, _)| *tone != HeadlineTextTone::Bad) => {
+            short = vec![symptom_span(leaderless)]
+        }
+        None if short.len() == 1 => {
+            let new_leaders = pluralize(u64::from(outage.elected), "new leader");
+            short.push(plain_span(format!(" {new_leaders}{}.", if is_lossless { ", nothing lost" } else { "" })));
+        }
+        _ => {}
     }
     Some(new_headline("FAILOVER", [short, medium, long]))
 }

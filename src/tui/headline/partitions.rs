@@ -6,7 +6,7 @@ use super::sentence::{
 use super::{ShownFinding, diagnosis, nodes, symptom_span};
 use crate::numbers::{format_bytes, format_count, format_duration, pluralize};
 use kafkarium_view::assessment::{Problem, nodes_down_with};
-use kafkarium_view::{ClusterProblemDiagnosis, ClusterView, UnhealthyPartition};
+use kafkarium_view::{ClusterProblemDiagnosis, ClusterView, PartitionCount, UnhealthyPartition};
 
 pub(super) fn leaderless_headline(shown: ShownFinding<'_>) -> StatusHeadline {
     let root = shown.root_cause();
@@ -30,7 +30,11 @@ fn only_failover_headline(down: ShownFinding<'_>) -> Option<StatusHeadline> {
     (nodes_down_with(down.finding, down.all).len() == 1).then(|| nodes::failover_headline(down, outage))?
 }
 
-pub(super) fn stalled_headline(shown: ShownFinding<'_>, worst: &UnhealthyPartition) -> StatusHeadline {
+pub(super) fn stalled_headline(
+    shown: ShownFinding<'_>,
+    worst: &UnhealthyPartition,
+    count: PartitionCount,
+) -> StatusHeadline {
     if let Some(root) = shown.root_cause() {
         match &root.finding.problem {
             Problem::NodeDown { .. } => {
@@ -44,7 +48,12 @@ pub(super) fn stalled_headline(shown: ShownFinding<'_>, worst: &UnhealthyPartiti
     let waited = format_duration(shown.view.at_ms.saturating_sub(worst.since_ms));
     let blocker =
         worst.waits_for.map_or_else(|| "a replica in the ISR".to_owned(), |broker| format!("broker {broker}"));
-    let wait = plain_span(format!("The high watermark of {} has waited {waited} for {blocker}.", worst.name));
+    let subject = if count.total() > 1 {
+        format!("The high watermark of {}", worst.name)
+    } else {
+        "Its high watermark".to_owned()
+    };
+    let wait = plain_span(format!("{subject} has waited {waited} for {blocker}."));
     symptom_headline("STALLED", shown, vec![wait])
 }
 

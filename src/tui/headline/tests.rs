@@ -176,7 +176,7 @@ fn a_broker_that_is_down_hides_no_worse_problem() {
     assert_eq!(
         listed,
         [
-            "Clients fail. Clients do not reach broker 1.",
+            "Clients do not reach broker 1. Clients fail.",
             "Broker 3's disk is slow. Writes wait.",
             "Broker 2 is down: killed. 15 partitions are under-replicated. Only 2 of 3 voters are up and connected. Bring broker 2 back.",
         ]

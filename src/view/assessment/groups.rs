@@ -1,7 +1,7 @@
 //! Joins findings with their root causes, so that one fault is one entry in every list of problems.
 //!
-//! Invariants: each finding is in exactly one group, and the groups have the order of their first findings. An alarm is never
-//! hidden behind another problem in a group.
+//! Invariants: each finding is in exactly one group, and the groups have the order of their first findings. Two alarms share a
+//! group only if they are the same problem.
 
 use super::sentences::{format_nodes, start_sentence};
 use super::{Finding, FindingLevel, Problem, Remedy};
@@ -38,6 +38,16 @@ pub fn group_findings(findings: &[Finding]) -> Vec<FindingGroup<'_>> {
         groups[index].findings.push(finding);
         // A root cause joins its worst effect.
         groups[index].findings.extend(root.filter(|_| group_of_root.is_none()));
+    }
+
+    for group in &mut groups {
+        // The reader gets the whole problem, then all nodes that are down, then the rest.
+        let kind = group.first().kind();
+        group.findings[1..].sort_by_key(|one| match one.plainly_down_node() {
+            None if one.kind() == kind => (0, None),
+            Some(node) => (1, Some(node)),
+            None => (2, None),
+        });
     }
     groups
 }
@@ -92,6 +102,12 @@ fn is_same_problem(one: &Finding, other: &Finding) -> bool {
     match (&one.problem, &other.problem) {
         _ if std::ptr::eq(one, other) => true,
         (Problem::NoLeader { .. }, Problem::NoLeader { .. }) => true,
+        // Without any broker, these say nothing new.
+        (Problem::NoBroker { .. }, Problem::NodeDown { node, .. }) => {
+            !node.is_dedicated_controller && other.plainly_down_node().is_some()
+        }
+        (Problem::NoBroker { .. }, Problem::NotServing { .. } | Problem::NoController { .. }) => true,
+        (Problem::NoBroker { .. }, Problem::NoLeader { .. } | Problem::NoCoordinator(_)) => true,
         (Problem::Stalled { .. }, Problem::UnderReplicated { .. }) => {
             one.diagnosis.is_some() && one.diagnosis == other.diagnosis
         }

@@ -83,7 +83,12 @@ impl Finding {
                 sentences.remove(0);
             }
             // The finding is about the disk or link, so that comes before its symptom.
-            cause if cause.is_of_replication() => sentences.swap(0, 1),
+            cause
+                if matches!(self.problem, Problem::Diagnosed(_))
+                    && (cause.is_of_replication() || cause == DiagnosisCause::ClientLinkDown) =>
+            {
+                sentences.swap(0, 1)
+            }
             _ => {}
         }
         sentences
@@ -243,16 +248,11 @@ impl Finding {
             Problem::OpenTransaction(long) => {
                 let partitions = format_counted_noun(long.open.partitions, "partition");
                 let left = format_seconds(long.open.timeout_ms.saturating_sub(long.open.for_ms));
-                return match long.transaction_count {
-                    0 | 1 => vec![
-                        format!("Consumers with read_committed wait in {partitions}."),
-                        format!("It times out in {left}."),
-                    ],
-                    _ => vec![
-                        "Consumers with read_committed wait.".to_owned(),
-                        format!("The oldest, of {}, times out in {left}.", long.id),
-                    ],
-                };
+                let subject = if long.transaction_count > 1 { format!("The oldest, of {},", long.id) } else { "It".to_owned() };
+                return vec![
+                    "Consumers with read_committed wait.".to_owned(),
+                    format!("{subject} spans {partitions}, and times out in {left}."),
+                ];
             }
             Problem::Throttled(throttled) => {
                 let subject = if throttled.client_count > 1 { "them" } else { "it" };
@@ -261,7 +261,7 @@ impl Finding {
             Problem::Bottleneck { bottleneck: PipelineBottleneck { topic, waits, takes_per_s, offered_per_s, .. }, .. } => {
                 return vec![
                     format!("It takes {takes_per_s} of the {offered_per_s} records/s that {topic} gets."),
-                    format!("Its lag is {}.", format_records(*waits, "record")),
+                    format!("Its lag in that topic is {}.", format_records(*waits, "record")),
                 ];
             }
             Problem::NoSpareVoter(_) => "If one more fails, there is no controller.".to_owned(),

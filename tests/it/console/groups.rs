@@ -99,19 +99,15 @@ fn keys_of_the_screen_submit_commands() {
 }
 
 #[test]
-fn w_explains_a_rebalancing_group_and_else_the_headline() {
-    let explained = |keys| {
-        let mut console = groups_console(Scenario::Failover, dark(), 120, 36, keys);
+fn w_explains_the_selected_group_unless_that_hides_an_alarm() {
+    let explained = |scenario, keys| {
+        let mut console = groups_console(scenario, dark(), 120, 36, keys);
         console.keys("w");
         console.model.view_request().explain
     };
-    assert_eq!(explained(""), Some(ExplanationSubject::Group("billing".into())));
-    assert_eq!(
-        explained("j"),
-        Some(ExplanationSubject::Broker(BrokerId(2))),
-        "it reads undisturbed: the headline is the cluster's"
-    );
-    assert_eq!(explained("jj"), Some(ExplanationSubject::Group("fraud-check".into())));
+    assert_eq!(explained(Scenario::Healthy, ""), Some(ExplanationSubject::Group("billing".into())));
+    assert_eq!(explained(Scenario::Failover, ""), Some(ExplanationSubject::Broker(BrokerId(2))));
+    assert_eq!(explained(Scenario::Failover, "jj"), Some(ExplanationSubject::Group("fraud-check".into())));
 }
 
 #[test]

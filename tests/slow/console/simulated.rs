@@ -48,7 +48,7 @@ fn a_lost_quorum_and_no_broker_at_all() {
     insta::assert_snapshot!("simulated_lost_quorum", sim.screens());
     sim.keys("skkw");
     let text = sim.screens();
-    assert!(text.contains("2 of 3 voters are down: no controller can elect another."), "{text}");
+    assert!(text.contains("2 of the quorum's 3 voters are down, so no controller can elect"), "{text}");
     sim.press_escape();
     sim.execute("kill 1");
     sim.advance(1_000);

@@ -66,6 +66,7 @@ impl Explainer<'_> {
 
         if reachable < needed {
             let subject = match up {
+                _ if up >= needed && *reachable <= 1 => format!("None of the {voters} voters reaches another one"),
                 _ if up >= needed => format!("No more than {reachable} of {voters} voters can talk to each other"),
                 1 => format!("1 of {voters} voters runs"),
                 _ => format!("{up} of {voters} voters run"),
