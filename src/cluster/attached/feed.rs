@@ -22,7 +22,7 @@ use kafkarium_engine::observe::{
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{ClusterTime, HostEventDescription, Observer};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{BrokerState, TimelineEventKind as TimelineKind, ViewTimeMode};
+use kafkarium_view::{AttachedClusterDataKind, BrokerState, TimelineEventKind as TimelineKind, ViewTimeMode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -39,6 +39,10 @@ pub(super) struct PolledClusterEventEmitter {
     image: Arc<MetadataImage>,
     /// When the reported metadata was received.
     metadata_ms: Option<u64>,
+    /// Up to when that metadata is known to be complete: a broker also answers while it is cut off from the controller.
+    complete_until_ms: Option<u64>,
+    /// When the reported controller was last seen.
+    controller_seen_ms: Option<u64>,
     /// The reported state of each broker.
     states: BTreeMap<BrokerId, BrokerState>,
     /// The events of brokers that fell silent.
@@ -238,12 +242,21 @@ impl PolledClusterEventEmitter {
         let remote = &poller.remote;
         let before = std::mem::replace(&mut self.image, Arc::clone(&remote.image));
         let metadata_ms = std::mem::replace(&mut self.metadata_ms, remote.metadata_ms);
+        let complete_until_ms = self.complete_until_ms;
+        if metadata_ms != self.metadata_ms {
+            self.complete_until_ms = match remote.controller_seen_ms {
+                Some(seen_ms) => self.metadata_ms.min(Some(seen_ms)),
+                // A cluster that does not describe its quorum gives no better evidence than its metadata.
+                None if remote.unavailable.contains_key(&AttachedClusterDataKind::Quorum) => self.metadata_ms,
+                None => None,
+            };
+        }
         if Arc::ptr_eq(&before, &self.image) || remote.metadata_ms.is_none() {
             return false;
         }
         // What the first metadata contains happened before it.
         if metadata_ms.is_some() {
-            observer.set_earliest_event_time(metadata_ms.filter(|metadata_ms| *metadata_ms < now_ms));
+            observer.set_earliest_event_time(complete_until_ms.or(Some(0)).filter(|until_ms| *until_ms < now_ms));
             self.report_metadata_changes(&before, poller, observer);
             observer.set_earliest_event_time(None);
         }
@@ -341,10 +354,11 @@ impl PolledClusterEventEmitter {
         let now = quorum.leader.map(|leader| (leader, quorum.epoch));
         let known = now.or(self.controller);
         let before = std::mem::replace(&mut self.controller, known);
+        let seen_ms = std::mem::replace(&mut self.controller_seen_ms, remote.controller_seen_ms);
         if let (Some(before), Some((leader, epoch))) = (before, now)
             && before != (leader, epoch)
         {
-            observer.set_earliest_event_time(self.metadata_ms.filter(|metadata_ms| *metadata_ms < now_ms));
+            observer.set_earliest_event_time(seen_ms.filter(|seen_ms| *seen_ms < now_ms));
             let from = QuorumRole::Follower;
             let to = QuorumRole::Leader;
             let kind = EventKind::QuorumRole { from, to, epoch, leader: Some(leader), reason: "seen from outside" };

@@ -226,6 +226,12 @@ impl PolledClusterState {
         }
         self.mark_data_available(AttachedClusterDataKind::Groups);
         self.updated_brokers.insert(broker);
+        if self.nodes.get(&broker).is_some_and(|node| !node.is_listed) {
+            // It is fenced, and does not know that other brokers coordinate its groups now.
+            self.groups.remove(&broker);
+            return;
+        }
+
         let mut reported = BTreeMap::new();
         for listed in &response.groups {
             let name: Arc<str> = Arc::from(listed.group_id.as_str());

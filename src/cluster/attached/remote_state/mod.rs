@@ -89,6 +89,8 @@ pub(super) struct PolledClusterState {
     replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, PolledReplicaLog>>,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
     pub(super) quorum: Option<PolledQuorum>,
+    /// When a broker last returned an answer of the controller. It may have been cut off since, and then its metadata is old.
+    pub(super) controller_seen_ms: Option<u64>,
     /// How many requests for the quorum failed in a row.
     quorum_failures: u32,
     pub(super) groups: BTreeMap<BrokerId, BTreeMap<Arc<str>, AttachedClusterGroup>>,

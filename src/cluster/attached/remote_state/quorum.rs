@@ -112,6 +112,7 @@ impl PolledClusterState {
         let all = voters.chain(part.observers.iter().map(|replica| (replica, false)));
         let members =
             all.filter_map(|(replica, is_voter)| Some((to_broker_id(replica.replica_id)?, member(replica, is_voter))));
+        self.controller_seen_ms = leader.map(|_| now_ms).or(self.controller_seen_ms);
         self.quorum = Some(PolledQuorum {
             leader,
             epoch: part.leader_epoch,

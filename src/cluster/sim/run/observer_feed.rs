@@ -85,12 +85,13 @@ impl SimObserver {
 
     /// Processes new events.
     pub(crate) fn process_new_events(&mut self, world: &mut World) {
-        let events = world.observed_events.as_mut().map(std::mem::take).unwrap_or_default();
+        let mut events = world.observed_events.as_mut().map(std::mem::take).unwrap_or_default();
         let is_due = world.now >= self.next_snapshot;
         let has_new_faults = world.faults.revision() != self.fault_revision;
         if events.is_empty() && !is_due && !has_new_faults && !self.has_process_changed(world) {
             return;
         }
+        events.iter_mut().for_each(|event| world.remove_clock_drift_of_event(event));
         self.update_time(world);
         if has_new_faults {
             self.update_faults(world);
@@ -194,7 +195,11 @@ impl SimObserver {
             self.observer.set_broker_state(id, BrokerState::Running, None);
         }
         match (before.power, node.power) {
-            (_, SimProcessState::Suspended) => _ = self.observer.set_broker_state(id, BrokerState::Suspended, None),
+            (_, SimProcessState::Suspended) => {
+                self.observer.set_broker_state(id, BrokerState::Suspended, None);
+                // Its logs have grown since its last report.
+                self.observer.apply_stored_log_offsets(id, &current_logs(&node.disk));
+            }
             (SimProcessState::Suspended, SimProcessState::On) => {
                 _ = self.observer.set_broker_state(id, BrokerState::Running, None)
             }

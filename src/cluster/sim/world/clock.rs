@@ -5,7 +5,7 @@
 
 use super::World;
 use kafkarium_base::time::{Instant, WallTime};
-use kafkarium_engine::observe::BrokerSnapshot;
+use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshot};
 use kafkarium_protocol::ids::BrokerId;
 
 /// Wall time at the start of every simulation, in milliseconds: some day in 2026.
@@ -50,6 +50,13 @@ impl DriftingClock {
 }
 
 impl World {
+    /// Converts the time of a broker's event to the simulation's clock, so that the events of all brokers are on one axis.
+    pub(crate) fn remove_clock_drift_of_event(&self, event: &mut BrokerEvent) {
+        if let Some(node) = self.nodes.get(&event.id.broker) {
+            event.at = node.clock.to_sim_time(event.at).min(self.now);
+        }
+    }
+
     /// Converts the times in a broker's snapshot to the simulation's clock, so that a drift does not look like a slow link.
     pub(crate) fn remove_clock_drift(&self, snapshot: &mut BrokerSnapshot) {
         let convert = |id: BrokerId, time_ms: &mut u64| {

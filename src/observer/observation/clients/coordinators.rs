@@ -131,7 +131,11 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
 
     fn coordinator(&self, partition: i32) -> Option<BrokerId> {
         if let Some(broker) = pseudo_partition_broker(partition) {
-            return matches!(self.liveness.get(&broker), Some(BrokerAvailability::Up { .. })).then_some(broker);
+            // A broker that is cut off still answers for its groups, but the metadata lets it lead nothing.
+            let is_replaced = self.partitions.by_name(GROUPS_TOPIC, 0).is_some()
+                && self.partitions.broker_partition_counts(broker).leaders == 0;
+            let is_up = matches!(self.liveness.get(&broker), Some(BrokerAvailability::Up { .. }));
+            return (is_up && !is_replaced).then_some(broker);
         }
         self.partitions.by_name(GROUPS_TOPIC, partition)?.reachable_leader(self.liveness)
     }

@@ -102,7 +102,9 @@ struct ObservedLinkDeliveryState {
     undelivered_since_ms: Option<u64>,
     /// The receiver's count of missing messages before the present series of losses, and now.
     missing: Option<(u64, u64)>,
+    /// When the last loss was noticed, and the one before it.
     last_loss_ms: u64,
+    previous_loss_ms: u64,
     /// When the newest received message was sent.
     last_sent_ms: u64,
 }
@@ -248,7 +250,8 @@ impl ObservedLinkDeliveryState {
             Some(sent_ms) if lost < LOST_MIN || now_ms >= sent_ms + CURRENT_MS => {
                 Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms: sent_ms })
             }
-            _ if lost >= LOST_MIN => {
+            // One gap can be as old as the last use of its connection. Only another one shows that the link still loses messages.
+            _ if lost >= LOST_MIN && self.previous_loss_ms > 0 && now_ms < self.previous_loss_ms + CURRENT_MS => {
                 Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Loss(lost), since_ms: self.last_loss_ms })
             }
             _ => transit.slowness(),
@@ -266,7 +269,7 @@ impl ObservedLinkDeliveryState {
 
         let (mut before, known) = self.missing.unwrap_or((missing, missing));
         if missing > known {
-            self.last_loss_ms = now_ms;
+            self.previous_loss_ms = std::mem::replace(&mut self.last_loss_ms, now_ms);
         } else if now_ms >= self.last_loss_ms + CURRENT_MS {
             before = missing;
         }

@@ -132,6 +132,17 @@ impl ObservedReplica {
 
 /// The offset up to which two logs are the same, by their leader epochs.
 fn common_prefix_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], leader_end: i64) -> i64 {
+    // Two logs are equal as far as both have their newest common epoch. Older epochs can begin at different offsets after a compaction.
+    let end_of = |epochs: &[(i32, i64)], log_end: i64, epoch: i32| {
+        let index = epochs.iter().position(|(known, _)| *known == epoch)?;
+        Some(epochs.get(index + 1).map_or(log_end, |(_, next_start)| log_end.min(*next_start)))
+    };
+    let in_both =
+        |(epoch, _): &(i32, i64)| Some(end_of(own, own_end, *epoch)?.min(end_of(leader, leader_end, *epoch)?));
+    if let Some(end) = own.iter().rev().find_map(in_both) {
+        return end;
+    }
+
     let end = own_end.min(leader_end);
     let mut borders: Vec<i64> =
         own.iter().chain(leader).map(|(_, start)| *start).filter(|start| *start < end).collect();
@@ -164,6 +175,7 @@ mod tests {
     fn discarded_epochs_cause_no_divergence() {
         assert_eq!(common_prefix_end(&[(5, 10), (7, 772)], 800, &[(7, 790)], 873), 800);
         assert_eq!(common_prefix_end(&[], 800, &[(7, 790)], 873), 800);
+        assert_eq!(common_prefix_end(&[(4, 0), (6, 90)], 304, &[(0, 0), (4, 7), (6, 90)], 304), 304, "compacted");
     }
 
     fn replica(role: ReplicaRole, leader_epoch: i32, log_end: i64, epochs: &[(i32, i64)]) -> ObservedReplica {

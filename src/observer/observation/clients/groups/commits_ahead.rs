@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// The most groups that are reported.
 const GROUPS_MAX: usize = 8;
 
-/// The committed offset of a group that is furthest beyond a high watermark.
+/// The first commit of a group that is still beyond a high watermark.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct CommitAhead {
     partition: PartitionName,
@@ -24,8 +24,12 @@ impl ObservedGroup {
     pub(super) fn check_commits_ahead(&mut self, at_ms: u64, context: &dyn ObservedGroupLookups) {
         let furthest = self.commits_beyond(|topic, number| context.high_watermark(topic, number));
         self.ahead = furthest.map(|CommitBeyondLogEnd { partition, committed, .. }| {
-            let same = self.ahead.as_ref().filter(|known| known.partition == partition && known.committed == committed);
-            CommitAhead { since_ms: same.map_or(at_ms, |known| known.since_ms), partition, committed }
+            // A group that keeps committing does not start the wait again, as long as the log has not reached its earlier commit.
+            let earlier = self.ahead.clone().filter(|known| {
+                let end = context.high_watermark(&known.partition.topic, known.partition.partition);
+                end.is_some_and(|end| end < known.committed)
+            });
+            earlier.unwrap_or(CommitAhead { since_ms: at_ms, partition, committed })
         });
     }
 

@@ -457,6 +457,12 @@ impl ObservedGroup {
             return Some(RecordAge::Measured(0));
         }
 
+        // An attached console reads the position now and then. The group may have committed the record since.
+        if self.has_stale_offsets(now_ms) {
+            return None;
+        }
+        let now_ms = self.measured_ms.map_or(now_ms, |measured_ms| measured_ms.min(now_ms));
+
         let key = (Arc::clone(&name.topic), name.partition);
         if let Some(arrival) = self.arrivals.get(&key).and_then(|arrivals| arrivals.of(position)) {
             return Some(arrival.age(now_ms));

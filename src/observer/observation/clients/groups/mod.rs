@@ -325,7 +325,7 @@ impl ObservedGroups {
         }
     }
 
-    /// The group that has made no progress for longest.
+    /// The group that has made no progress for longest, of those whose lag does not grow if there are any.
     pub(crate) fn longest_stuck(&self, now_ms: u64, context: &dyn ObservedGroupLookups) -> Option<StuckGroup> {
         let stuck = self.known.values().filter(|known| known.is_stuck).take(STUCK_MAX);
         let summary = |known: &Arc<ObservedGroup>| {
@@ -333,7 +333,9 @@ impl ObservedGroups {
             // Before a first commit there is no lag.
             Some(StuckGroup { behind: if stuck.behind > 0 { stuck.behind } else { known.waiting_records() }, ..stuck })
         };
-        stuck.filter_map(summary).max_by_key(|stuck| stuck.stalled_ms)
+
+        // A growing lag has a finding of its own, which would hide this one.
+        stuck.filter_map(summary).max_by_key(|stuck| (!self.is_lag_growing(&stuck.name), stuck.stalled_ms))
     }
 
     pub(crate) fn detail(&self, name: &str, context: &dyn ObservedGroupLookups) -> Option<GroupDetail> {
