@@ -44,7 +44,7 @@ pub(crate) struct SimArgs {
     /// Run each seed twice, and compare the hashes of both runs
     #[arg(long)]
     pub twice: bool,
-    /// Check the console's findings against the simulated cluster, and count them by kind
+    /// Check the console's findings and values against the simulated cluster, and count them by kind
     #[arg(long, conflicts_with_all = ["mutants", "plan", "shrink", "emit_plan", "emit_demo"])]
     pub assess: bool,
     /// Number of seeds to run at the same time [default: the number of cores]
@@ -353,7 +353,10 @@ fn sort_by_seed(
 
 /// Runs a seed, or twice; whether both runs were the same.
 fn run_seed(args: &SimArgs, seed: u64) -> (SimRunReport, bool) {
-    let run = if args.assess { kafkarium_sim::assessment::assess_seed } else { run::run_seed };
+    let run = |options| match args.assess {
+        true => kafkarium_sim::assessment::assess_seed(options, kafkarium_tui::scene::scene_log_cells),
+        false => run::run_seed(options),
+    };
     let report = run(args.options_for_seed(seed));
     let is_deterministic = !args.twice || run(args.options_for_seed(seed)).hash == report.hash;
     (report, is_deterministic)

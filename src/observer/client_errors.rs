@@ -60,6 +60,11 @@ pub struct ResponseError {
 }
 
 impl ClientErrorLog {
+    /// The recent errors, one entry for each client, kind and resource.
+    pub fn series(&self) -> &[ClientError] {
+        &self.series
+    }
+
     /// Counts an error in its series.
     pub fn record(&mut self, ResponseError { key, partition }: ResponseError, now: Instant) {
         let series = Arc::make_mut(&mut self.series);

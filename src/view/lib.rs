@@ -92,7 +92,10 @@ pub use quorum::{
 pub use recorded::RecordedTimeRange;
 pub use recorded::write_recording_file;
 pub use rules::{InvariantVerdict, ObservedInvariantViolation, RULE_NAMES};
-pub use scene::{RecordTraffic, RecordTrafficKind, SCENE_PARTITIONS_MAX, SCENE_VALUES_MAX, SceneLayer, SceneTopicView};
+pub use scene::{
+    RecordTraffic, RecordTrafficKind, SCENE_PARTITIONS_MAX, SCENE_VALUES_MAX, SceneLayer, SceneLogCell,
+    SceneRecordState, SceneTopicView,
+};
 pub use sql::{SqlCell, SqlQueryState, SqlResult};
 pub use topic_tree::{BrokerReplicaCounts, InternalTopicCounts, PartitionCount, TopicRowSummary, topics_to_expand};
 pub use topics::{

@@ -5,6 +5,7 @@
 use super::{BrokerId, ClusterView, PartitionDetailView, PipelineGraph};
 use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The most partitions in a scene.
@@ -30,6 +31,30 @@ impl ClusterView {
     pub fn pipelines_for_findings(&self) -> Option<&PipelineGraph> {
         self.pipelines.as_deref().filter(|_| self.scene.is_none() || self.group_summaries.is_none())
     }
+}
+
+/// A cell of the scene that stands for records. The simulator compares it with the logs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SceneLogCell {
+    pub broker: BrokerId,
+    pub partition: i32,
+    pub offsets: Range<i64>,
+    pub state: SceneRecordState,
+}
+
+/// What the symbol of a cell says about the last of its records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SceneRecordState {
+    /// The replica has it, and it is below the high watermark.
+    Committed,
+    /// The replica has it.
+    Uncommitted,
+    /// The replica has it, and the leader does not.
+    Diverged,
+    /// The leader has it, and the replica does not.
+    Missing,
+    /// The replica has just dropped it.
+    Truncated,
 }
 
 /// A term that the scene shows only on request.

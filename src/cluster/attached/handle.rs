@@ -8,6 +8,7 @@ use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind};
 use kafkarium_command::ClusterPredicate;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_faults::FaultSet;
 use kafkarium_net::address::{BrokerAddress, format_host_port};
 use kafkarium_net::config::ConnectionConfig;
@@ -16,12 +17,12 @@ use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::observation::{AttachedGroupLag, HostEventDescription, ObservedClusterInfo, Observer};
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_schemas::TopicSchemaFile;
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::{
-    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState, HostCapabilities,
-    TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
+    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState, HostCapabilities, PartitionName,
+    ReplicaView, TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
 };
 use kafkarium_workload::commands::WorkloadLauncher;
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,6 +79,10 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) addresses: BTreeMap<BrokerId, String>,
     /// Every leader of a log in view has returned its log start offset.
     pub(super) knows_start_offsets: bool,
+    /// The partitions whose offsets are requested.
+    polled_partitions: Vec<PartitionId>,
+    /// The partitions that have left the view, until their offsets have been returned again.
+    outdated_partitions: BTreeSet<PartitionId>,
     /// Topics in view whose log sizes are not known.
     unsized_topics: BTreeSet<String>,
     /// How many requests were sent.
@@ -93,12 +98,27 @@ pub(super) struct AttachedClusterPollStatus {
     is_unreachable: bool,
 }
 
+impl AttachedClusterPollStatus {
+    /// Notes whose offsets are no longer requested, and whose are current again. `polled` is sorted.
+    fn note_polled_partitions(&mut self, polled: &[PartitionId], image: &MetadataImage) {
+        let is_polled = |id: &PartitionId| polled.binary_search(id).is_ok();
+        if self.polled_partitions != polled {
+            let before = std::mem::replace(&mut self.polled_partitions, polled.to_vec());
+            self.outdated_partitions.retain(|id| image.partition(*id).is_some());
+            self.outdated_partitions.extend(before.into_iter().filter(|id| !is_polled(id)));
+        }
+        if !self.attached.is_loading && !self.outdated_partitions.is_empty() {
+            polled.iter().for_each(|id| _ = self.outdated_partitions.remove(id));
+        }
+    }
+}
+
 /// The observer, its recorded past, and which data is wanted next.
 pub(super) struct AttachedObserverState {
     servers: String,
     pub(super) observer: Observer,
     recorder: ClusterStateRecorder,
-    feed: PolledClusterEventEmitter,
+    pub(super) feed: PolledClusterEventEmitter,
     pub(super) coverage: AttachedClusterPollStatus,
     pub(super) scope: AttachedClusterPollScope,
     /// The faults of the program's own background consumers.
@@ -201,32 +221,14 @@ impl AttachedCluster {
             let _context = runtime.enter();
             TcpClientDriver::from_config(ClusterPoller::new(options.requests_per_s), options.config.clone())
         };
-        let observed = AttachedObserverState {
-            servers: options.config.bootstrap_servers(),
-            observer: Observer::for_attached(build_observer_config(&options.name, options.config.bootstrap_servers())),
-            recorder: ClusterStateRecorder::default(),
-            feed: PolledClusterEventEmitter::default(),
-            coverage: AttachedClusterPollStatus {
-                attached: AttachedClusterStatus {
-                    may_change,
-                    is_locked: is_read_only,
-                    is_insecure: options.config.skips_certificate_check(),
-                    needs_config: options.config.tls.is_some() || options.config.account.is_some(),
-                    ..AttachedClusterStatus::default()
-                },
-                ..AttachedClusterPollStatus::default()
-            },
-            scope: AttachedClusterPollScope::default(),
-            consumer_faults: FaultSet::default(),
-            sorts_by_lag: false,
-            shows_topic_rates: false,
-            polls_everything: false,
-            all_groups_until_ms: 0,
-            previewed_group: None,
-            needs_refresh: false,
-            predicates: Vec::new(),
-            last_predicate_id: 0,
+        let status = AttachedClusterStatus {
+            may_change,
+            is_locked: is_read_only,
+            is_insecure: options.config.skips_certificate_check(),
+            needs_config: options.config.tls.is_some() || options.config.account.is_some(),
+            ..AttachedClusterStatus::default()
         };
+        let observed = AttachedObserverState::new(&options.name, options.config.bootstrap_servers(), status);
         let inner = Arc::new(AttachedClusterInner {
             workload: WorkloadTasks::with_config(handle.clone(), options.config.clone(), MIN_SESSION_MS),
             options,
@@ -316,6 +318,27 @@ fn with_responding_brokers(config: &ConnectionConfig, poller: &ClusterPoller) ->
 }
 
 impl AttachedObserverState {
+    /// The state before the first response from the cluster at `servers`.
+    pub(super) fn new(name: &str, servers: String, attached: AttachedClusterStatus) -> AttachedObserverState {
+        AttachedObserverState {
+            observer: Observer::for_attached(build_observer_config(name, servers.clone())),
+            servers,
+            recorder: ClusterStateRecorder::default(),
+            feed: PolledClusterEventEmitter::default(),
+            coverage: AttachedClusterPollStatus { attached, ..AttachedClusterPollStatus::default() },
+            scope: AttachedClusterPollScope::default(),
+            consumer_faults: FaultSet::default(),
+            sorts_by_lag: false,
+            shows_topic_rates: false,
+            polls_everything: false,
+            all_groups_until_ms: 0,
+            previewed_group: None,
+            needs_refresh: false,
+            predicates: Vec::new(),
+            last_predicate_id: 0,
+        }
+    }
+
     /// Applies new responses, and the results of our own loads.
     fn update(&mut self, poller: &mut ClusterPoller, workload: &WorkloadTasks, now_ms: u64) {
         poller.remote.set_generations(&workload.group_generations());
@@ -336,6 +359,11 @@ impl AttachedObserverState {
         }
         deleted.iter().for_each(|topic| workload.on_topic_deleted(topic));
         self.recorder.record_if_due(&self.observer);
+        self.update_coverage(poller, now_ms);
+    }
+
+    /// Notes which data the poller has received, and which brokers do not answer.
+    pub(super) fn update_coverage(&mut self, poller: &ClusterPoller, now_ms: u64) {
         let scope = self.compute_poll_scope(now_ms);
         let remote = &poller.remote;
         let coverage = &mut self.coverage;
@@ -343,6 +371,7 @@ impl AttachedObserverState {
             poller.responding.values().copied().chain(remote.metadata_ms).max().or(coverage.last_response_ms);
         coverage.request_count = poller.request_count;
         coverage.attached.is_loading = !poller.has_polled_scope(&scope);
+        coverage.note_polled_partitions(&scope.partitions, &remote.image);
         coverage.attached.missing = remote.unavailable.values().cloned().collect();
         coverage.missing_rights.clone_from(&remote.missing_rights);
         coverage.attached.silent_from_start = self.feed.unresponsive_from_start.iter().copied().collect();
@@ -400,7 +429,7 @@ impl AttachedObserverState {
     }
 
     /// The data that is wanted now.
-    fn compute_poll_scope(&mut self, now_ms: u64) -> AttachedClusterPollScope {
+    pub(super) fn compute_poll_scope(&mut self, now_ms: u64) -> AttachedClusterPollScope {
         if self.polls_everything {
             let partitions = self.observer.partition_ids();
             let groups = Some(self.observer.group_names(usize::MAX));
@@ -468,6 +497,7 @@ impl AttachedObserverState {
         });
         if is_present {
             self.record_data_in_view(request, &view);
+            self.mask_outdated_offsets(&mut view);
         }
         let summaries = view.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows).map(|group| &mut group.row);
         self.mask_unknown_group_values(
@@ -533,6 +563,35 @@ impl AttachedObserverState {
         // What is requested from now on is not answered yet.
         self.coverage.attached.is_loading |= self.scope != scope;
         self.scope = scope;
+    }
+
+    /// Removes the offsets of partitions that have come back into view: they are from the last time that those were shown.
+    fn mask_outdated_offsets(&self, view: &mut ClusterView) {
+        let image = self.observer.metadata_image();
+        let is_outdated = |name: &PartitionName| {
+            let id = image.topic_ids.get(&*name.topic).map(|topic| PartitionId::new(*topic, name.partition));
+            id.is_some_and(|id| self.coverage.outdated_partitions.contains(&id))
+        };
+
+        for row in view.rows.rows.iter_mut().filter(|row| is_outdated(&row.name)) {
+            row.high_watermark = None;
+            row.records_per_s = None;
+            for replica in &mut row.replicas {
+                *replica = ReplicaView { log_end: None, behind: 0, to_truncate: 0, ..*replica };
+            }
+        }
+
+        let of_scene = view.scene.iter_mut().flat_map(|scene| &mut scene.partitions).map(|(partition, _)| partition);
+        let details = view.partition_detail.as_deref_mut().into_iter().chain(of_scene);
+        for detail in details.filter(|detail| is_outdated(&detail.name)) {
+            detail.high_watermark = None;
+            detail.records_per_s = None;
+            for replica in &mut detail.replicas {
+                replica.log_end = None;
+                replica.behind = 0;
+                replica.diverges_at = None;
+            }
+        }
     }
 
     /// Removes unknown values of groups, which would show as zeros.

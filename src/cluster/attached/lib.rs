@@ -12,6 +12,8 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod api;
+#[cfg(test)]
+mod assessment_tests;
 mod backend;
 mod budget;
 mod consumer_faults;

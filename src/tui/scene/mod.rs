@@ -22,8 +22,11 @@ mod cells;
 mod geometry;
 mod legend;
 mod links;
+mod log_cells;
 mod sentence;
 mod svg;
+
+pub use log_cells::scene_log_cells;
 
 use crate::pen::{truncate_end, truncate_middle, width};
 use crate::theme::ColorRole;

@@ -129,7 +129,7 @@ fn partitions_below_min_isr_are_counted_and_do_not_also_stall() {
 #[ignore = "slow"]
 fn a_commit_beyond_the_log_end_is_a_finding_until_the_log_reaches_it() {
     let mut simulation = observe(&[
-        "topic create t --assignment 2:3 --set min.insync.replicas=1\nproduce t --count 10\nconsume t --group billing",
+        "topic create t --assignment 2:3 --set min.insync.replicas=1\nproduce t --count 10\nconsume t --group billing --name worker",
         "stop 3\nproduce t --count 20",
         "",
         "consume stop",

@@ -4,11 +4,9 @@
 mod consoles;
 mod findings;
 
-use consoles::{AttachedConsole, ConsoleAnswer, ObservedSimulation};
+use consoles::{ConsoleAnswer, ObservedSimulation};
 use kafkarium_command::predicate::ClusterPredicateValueSource;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_sim::assessment::assess_console;
-use kafkarium_sim::run::{SimOptions, SimRun};
 use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionName};
 
 const SAMPLE_MS: u64 = 250;
@@ -274,31 +272,4 @@ fn a_broker_that_clients_do_not_reach_is_named() {
         )
     };
     assert_all_right((1..=3).map(BrokerId).map(check));
-}
-
-/// Seeds that have found a false finding.
-const REGRESSION_SEEDS: [u64; 10] = [
-    13,   // The console reaches no broker.
-    53,   // A new leader lacks the records of a stall.
-    69,   // A dedicated controller runs, and does not fetch.
-    80,   // A dedicated controller returns while all brokers are down.
-    113,  // A fenced broker returns while the console reaches no broker.
-    350,  // The console reaches a broker again, and has old metadata.
-    493,  // A fenced broker has not been asked since it led.
-    553,  // A former leader returns before the metadata changes.
-    640,  // The leader of a stall leads again in a later epoch.
-    1902, // Brokers have different metadata until a controller returns.
-];
-
-/// `ATTACHED_SEEDS` sets the number of further seeds.
-#[test]
-#[ignore = "slow"]
-fn the_findings_of_an_attached_console_are_true_under_random_faults() {
-    let seeds = std::env::var("ATTACHED_SEEDS").map_or(0, |count| count.parse().expect("a number of seeds"));
-    let regressions =
-        if std::env::var_os("FULL_SWEEPS").is_some() { &REGRESSION_SEEDS[..] } else { &REGRESSION_SEEDS[..1] };
-    assert_all_right(regressions.iter().copied().chain(1..=seeds).map(|seed| {
-        let report = assess_console(SimRun::new(SimOptions::for_seed(seed), None), |_| AttachedConsole::new(false));
-        report.failure.map(|failure| format!("seed {seed} after {} ms: {}", report.virtual_ms, failure.violation))
-    }));
 }

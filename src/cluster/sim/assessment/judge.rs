@@ -1,182 +1,171 @@
-//! Compares findings with the truth: whether they are sound, and whether they are complete.
+//! Keeps the verdicts on one console. The files beside it compare each part of what it shows with the truth.
 //!
-//! Invariant: there is one tolerance for all kinds of findings. It compares values, never texts.
+//! Invariants: a console has one tolerance for its findings and one for its values, whatever their kind. Values are compared, never texts.
 
-use super::truth::{Fact, RunHistory, present_facts};
+use super::console::ConsoleOutput;
+use super::history::{Period, RunHistory};
+use super::truth::{PartitionTruth, Truth};
+use super::{COMPLETE, VALUES_TRUE};
 use crate::world::World;
-use kafkarium_command::predicate::ClusterPredicateValueSource;
-use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_faults::CLIENTS;
-use kafkarium_view::assessment::{Finding, FindingLevel, Problem};
-use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis, StuckGroup};
+use kafkarium_observer::rules::InvariantViolation;
+use kafkarium_view::PartitionName;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::fmt::{Debug, Display};
 
-/// The recent truth of a run.
-#[derive(Debug, Default)]
-pub(super) struct Judge {
-    /// A finding has to have been true within this time, and a problem that lasts this long needs one, in milliseconds.
-    pub(super) tolerance_ms: u64,
-    pub(super) history: RunHistory,
-    now_ms: u64,
-    metadata: Option<Arc<MetadataImage>>,
-    /// The facts within the tolerance: since when each was true without a break or a finding, and when last.
-    facts: BTreeMap<Fact, (u64, u64)>,
-    /// The groups that a finding has named.
-    groups: BTreeSet<String>,
+/// What a console can observe, and how late. Times are in milliseconds.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Tolerances {
+    pub(super) is_hosted: bool,
+    /// A finding has to have been true within this time, and what is true for this long has to be shown.
+    pub(super) finding_ms: u64,
+    /// A value has to have been true within this time.
+    pub(super) value_ms: u64,
+    /// The time between two views.
+    pub(super) view_interval_ms: u64,
 }
 
-impl Judge {
-    pub(super) fn new(tolerance_ms: u64) -> Judge {
-        Judge { tolerance_ms, ..Judge::default() }
-    }
+/// All false or missing statements of one kind.
+#[derive(Debug)]
+pub(super) struct Mistake {
+    rule: &'static str,
+    pub(super) kind: &'static str,
+    count: u64,
+    first_at_ms: u64,
+    first: String,
+}
 
-    /// Notes what is true now.
-    pub(super) fn sample(&mut self, world: &World) {
-        let previous_ms = std::mem::replace(&mut self.now_ms, world.now.as_millis());
-        let lagging =
-            self.groups.iter().filter(|name| world.group_metrics(name).is_none_or(|group| group.lag != Some(0)));
-        for fact in present_facts(world, &mut self.metadata).into_iter().chain(lagging.cloned().map(Fact::GroupLags)) {
-            let times = self.facts.entry(fact).or_insert((self.now_ms, previous_ms));
-            *times = (if times.1 == previous_ms { times.0 } else { self.now_ms }, self.now_ms);
+/// The verdicts on a console so far.
+#[derive(Debug, Default)]
+pub(super) struct Verdicts {
+    /// How many statements of each kind were judged.
+    pub(super) counts: BTreeMap<&'static str, u64>,
+    /// In the order in which they were found.
+    pub(super) mistakes: Vec<Mistake>,
+    /// How long the console has left out a subject that was on its screen, by kind and subject, in milliseconds.
+    omitted_ms: BTreeMap<(&'static str, String), u64>,
+    /// The ids of the events whose time is judged.
+    pub(super) judged_events: BTreeSet<u64>,
+}
+
+impl Verdicts {
+    /// Counts a statement, and keeps it if it is the first false one of its kind.
+    pub(super) fn record(
+        &mut self,
+        rule: &'static str,
+        kind: &'static str,
+        at_ms: u64,
+        false_statement: Option<impl FnOnce() -> String>,
+    ) {
+        *self.counts.entry(kind).or_default() += 1;
+        let Some(describe) = false_statement else { return };
+        match self.mistakes.iter_mut().find(|known| known.kind == kind) {
+            Some(known) => known.count += 1,
+            None => self.mistakes.push(Mistake { rule, kind, count: 1, first_at_ms: at_ms, first: describe() }),
         }
-        self.facts.retain(|_, (_, last_ms)| *last_ms + self.tolerance_ms >= self.now_ms);
     }
 
-    fn was(&self, fact: &Fact) -> bool {
-        self.facts.contains_key(fact)
-    }
-
-    fn was_any(&self, is_wanted: impl Fn(&Fact) -> bool) -> bool {
-        self.facts.keys().any(is_wanted)
-    }
-
-    /// Whether a finding has been true lately; `None` if the simulator cannot tell.
-    pub(super) fn is_sound(&mut self, finding: &Finding, world: &World) -> Option<bool> {
-        let is_true = match &finding.problem {
-            Problem::NoBroker { .. }
-            | Problem::NotServing { .. }
-            | Problem::UncleanElection(_)
-            | Problem::UnderReplicated { .. }
-                if !finding.is_certain =>
-            {
-                return None;
-            }
-            // An uncertain one does not claim that the leader serves the broker.
-            Problem::CatchingUp(_) if !finding.is_certain => {
-                return Some(self.was_any(|fact| matches!(fact, Fact::OutOfSync(_))));
-            }
-            Problem::NoBroker { .. } => self.was(&Fact::NoBroker),
-            Problem::RuleBroken(_) => false,
-            Problem::RecordsLost(lost) => lost.count <= *self.history.lost_records(world).end(),
-            Problem::UncleanElection(election) => self.history.unclean_leaders.contains(&election.leader),
-            Problem::NoController { election, .. } => {
-                // A controller that is cut off is still active.
-                let cut_off = election.as_ref().and_then(|election| election.cut_off);
-                let has_no_path = |fact: &Fact| matches!(fact, Fact::FaultyLink(..) | Fact::Down(_));
-                self.was(&Fact::NoController) || (cut_off.is_some() || !finding.is_certain) && self.was_any(has_no_path)
-            }
-            Problem::NodeDown { node, .. } => !finding.is_certain || self.was(&Fact::NotServing(node.id)),
-            Problem::NotServing { node, .. } => self.was(&Fact::NotServing(node.id)),
-            Problem::NoLeader { partition, count } => {
-                !finding.is_certain
-                    || self.was(&Fact::NoLeader(partition.name.clone()))
-                        && self.was_leaderless_count(false, count.user)
-                        && self.was_leaderless_count(true, count.internal)
-            }
-            Problem::StaleLeader(stale) => self.was(&Fact::StaleLeader(stale.name.clone(), stale.broker)),
-            Problem::CatchingUp(one) => self.was(&Fact::FollowsOutOfSync(one.broker)),
-            Problem::Stalled { partition, .. } => self.was(&Fact::Uncommitted(partition.name.clone())),
-            Problem::UnderReplicated { example, .. } => self.was(&Fact::OutOfSync(example.clone()?)),
-            Problem::Reassigning(_) => self.was(&Fact::Reassigning),
-            Problem::Diagnosed(diagnosis) => return self.has_true_suspects(diagnosis),
-            Problem::GroupLag(GroupLagDiagnosis { group, .. })
-            | Problem::GroupStuck(StuckGroup { name: group, .. }) => {
-                // Its lag is sampled from its first finding on.
-                let fact = Fact::GroupLags(group.to_string());
-                if self.groups.insert(group.to_string()) {
-                    self.facts.insert(fact.clone(), (self.now_ms, self.now_ms));
-                }
-                self.was(&fact)
-            }
-            Problem::NoResponse
-            | Problem::DiskLoss(_)
-            | Problem::UnreadableRecords(_)
-            | Problem::NoCoordinator(_)
-            | Problem::CommitBeyondLogEnd(_)
-            | Problem::OpenTransaction(_)
-            | Problem::Throttled(_)
-            | Problem::Bottleneck { .. }
-            | Problem::NoSpareVoter(_)
-            | Problem::CommitIntervalUnknown { .. }
-            | Problem::NotObserved(_) => return None,
+    /// The rule that was broken first, with a line for each kind of mistake.
+    pub(super) fn violation(&self) -> Option<InvariantViolation> {
+        let line = |Mistake { kind, count, first_at_ms, first, .. }: &Mistake| {
+            format!("{kind} ({count} in all), at {first_at_ms} ms: {first}")
         };
-        Some(
-            is_true
-                && finding.diagnosis.as_ref().and_then(|diagnosis| self.has_true_suspects(diagnosis)).unwrap_or(true),
-        )
+        let what = self.mistakes.iter().map(line).collect::<Vec<_>>().join("\n");
+        self.mistakes.first().map(|first| InvariantViolation { rule: first.rule, what })
     }
+}
 
-    /// Whether a count lies between the recent true ones.
-    fn was_leaderless_count(&self, of_internal: bool, reported: u32) -> bool {
-        let mut counts = self.facts.keys().filter_map(|fact| match fact {
-            Fact::LeaderlessCount { is_internal, count } if *is_internal == of_internal => Some(*count),
-            _ => None,
-        });
-        counts.clone().any(|count| count <= reported as usize) && counts.any(|count| count >= reported as usize)
-    }
+/// Judges one output of a console.
+pub(super) struct Judge<'a> {
+    pub(super) world: &'a World,
+    pub(super) history: &'a RunHistory,
+    pub(super) tolerances: Tolerances,
+    pub(super) verdicts: &'a mut Verdicts,
+}
 
-    /// Whether every suspect of a certain diagnosis is at fault, or one of an uncertain one.
-    fn has_true_suspects(&self, diagnosis: &ClusterProblemDiagnosis) -> Option<bool> {
-        let is_at_fault = |suspect: &FaultSuspect| {
-            Some(match suspect {
-                FaultSuspect::Broker { broker } if matches!(diagnosis.cause, DiagnosisCause::CatchingUp) => {
-                    self.was(&Fact::FollowsOutOfSync(*broker))
-                }
-                FaultSuspect::Broker { broker } | FaultSuspect::Controller { broker } => {
-                    self.was(&Fact::NotServing(*broker))
-                        || self.was(&Fact::FaultyDisk(*broker))
-                        || diagnosis.cause == DiagnosisCause::Unknown && self.was(&Fact::FollowsOutOfSync(*broker))
-                }
-                FaultSuspect::Disk { broker } => self.was(&Fact::FaultyDisk(*broker)),
-                FaultSuspect::Link { brokers: [one, other] } => self.was(&Fact::link(*one, *other)),
-                FaultSuspect::ClientLink { broker } => self.was(&Fact::link(*broker, CLIENTS)),
-                FaultSuspect::Partition { partition } => self.was(&Fact::OutOfSync(partition.clone())),
-                // The errors of clients are copied from the responses.
-                _ => return None,
-            })
-        };
-        let verdicts: Vec<bool> = diagnosis.suspects.iter().map(is_at_fault).collect::<Option<_>>()?;
-        (!verdicts.is_empty())
-            .then(|| if diagnosis.is_certain { !verdicts.contains(&false) } else { verdicts.contains(&true) })
-    }
+impl<'a> Judge<'a> {
+    pub(super) fn judge(&mut self, output: &ConsoleOutput) {
+        self.judge_findings(&output.findings);
+        self.judge_findings(&output.status_findings);
+        self.require_findings(&output.findings);
 
-    /// A problem that has had no finding for the tolerance. `sees_clients`: the console observes the requests of other clients.
-    pub(super) fn find_omission(&mut self, findings: &[Finding], sees_clients: bool) -> Option<&Fact> {
-        let has = |is_wanted: &dyn Fn(&Problem) -> bool| {
-            findings.iter().any(|one| is_wanted(&one.problem) || matches!(one.problem, Problem::NoBroker { .. }))
-        };
-        let has_problem = findings.iter().any(|finding| finding.level() != FindingLevel::Unknown);
-        let is_omitted = |fact: &Fact| match fact {
-            Fact::NoController => !has(&|problem| matches!(problem, Problem::NoController { .. })),
-            // Without a controller, no running node may have the newest metadata.
-            Fact::NoLeader(_) => {
-                !has(&|problem| matches!(problem, Problem::NoLeader { .. } | Problem::NoController { .. }))
-            }
-            Fact::Down(id) if sees_clients => {
-                !has(&|problem| matches!(problem, Problem::NodeDown { node, .. } if node.id == *id))
-            }
-            Fact::ProducerWaits { .. } => sees_clients && !has_problem,
-            Fact::OutOfSync(_) => !has_problem,
-            _ => false,
-        };
-        for (fact, (since_ms, last_ms)) in &mut self.facts {
-            if !is_omitted(fact) {
-                *since_ms = *last_ms;
-            } else if *since_ms + self.tolerance_ms <= *last_ms {
-                return Some(fact);
-            }
+        // Such a console says that every value is old, which is only true while it reaches no broker.
+        if let Some(errors) = output.view.host.attached.as_ref().map(|attached| &attached.connection_errors)
+            && !errors.is_empty()
+        {
+            self.check("mark of old values", "the console", errors, self.had_no_broker());
+            return;
         }
-        None
+        self.judge_nodes(&output.view);
+        self.judge_partitions(output);
+        self.judge_scene(output);
+        self.judge_groups(output);
+        self.judge_times(&output.view);
     }
+
+    pub(super) fn now(&self) -> &'a Truth {
+        self.history.now()
+    }
+
+    /// The period in which a finding has to have been true.
+    pub(super) fn lately(&self) -> Period<'a> {
+        self.history.last(self.tolerances.finding_ms)
+    }
+
+    /// The period in which a value has to have been true.
+    pub(super) fn just_now(&self) -> Period<'a> {
+        self.history.last(self.tolerances.value_ms)
+    }
+
+    /// The period in which a value that is marked as old has to have been true.
+    pub(super) fn ever(&self) -> Period<'a> {
+        self.history.period(0, u64::MAX)
+    }
+
+    /// Records the verdict on a value.
+    pub(super) fn check(&mut self, kind: &'static str, subject: impl Display, shown: impl Debug, is_true: bool) {
+        let describe = || format!("{subject} shows {shown:?}");
+        self.verdicts.record(VALUES_TRUE, kind, self.history.now().at_ms, (!is_true).then_some(describe));
+    }
+
+    /// Requires that the console shows something once it has been true for the tolerance.
+    pub(super) fn require(
+        &mut self,
+        kind: &'static str,
+        subject: impl Display,
+        is_shown: bool,
+        holds: impl Fn(&Truth) -> bool,
+    ) {
+        if is_shown || !holds(self.now()) {
+            let is_other = |(known, of): &(&str, String)| *known != kind || *of != subject.to_string();
+            self.verdicts.omitted_ms.retain(|key, _| is_other(key));
+            return;
+        }
+
+        let omitted_ms = self.verdicts.omitted_ms.entry((kind, subject.to_string())).or_default();
+        *omitted_ms += self.tolerances.view_interval_ms;
+        if *omitted_ms > self.tolerances.finding_ms && self.lately().all(holds) {
+            self.verdicts.record(COMPLETE, kind, self.history.now().at_ms, Some(|| subject.to_string()));
+        }
+    }
+}
+
+/// Whether a count of the chosen partitions was true in a period.
+pub(super) fn is_true_count(
+    period: Period<'_>,
+    shown: u32,
+    is_chosen: impl Fn(&PartitionName) -> bool,
+    may_count: impl Fn(PartitionTruth<'_>) -> bool,
+    must_count: impl Fn(PartitionTruth<'_>) -> bool,
+) -> bool {
+    let shown = shown as usize;
+    let mut ever = BTreeSet::new();
+    let mut has_lower = false;
+
+    // A console combines what it has heard from each broker, so the partitions need not have counted at the same moment.
+    period.any(|truth| {
+        let names: Vec<PartitionName> = truth.partition_names().into_iter().filter(&is_chosen).collect();
+        has_lower = has_lower || names.iter().filter(|name| truth.must_be(name, &must_count)).count() <= shown;
+        ever.extend(names.into_iter().filter(|name| truth.may_be(name, &may_count)));
+        has_lower && ever.len() >= shown
+    })
 }

@@ -1,74 +1,522 @@
-//! What is true in a simulated cluster, read from its processes, links, logs and clients.
+//! What is true in a simulated cluster at one moment, read from its processes, links, logs and clients.
 //!
 //! Invariant: it uses nothing of the observer or the assessment.
 
-use crate::world::{SimProcessState, SimStepOutcome, World};
+use crate::world::disk::SimDiskPartitionLog;
+use crate::world::{SimBroker, SimProcessState, World, wall_time};
+use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordState};
+use kafkarium_base::time::Instant;
 use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
+use kafkarium_engine::controller::configs::min_insync_replicas;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::LogReader;
-use kafkarium_engine::observe::{
-    BrokerSnapshotScope, EventKind, PartitionElectionReason, ReplicaRole, ReplicaStateReport,
-};
-use kafkarium_faults::{Fault, FaultTarget};
-use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::group::classic::ClassicGroupState;
+use kafkarium_engine::group::consumer::image::ConsumerGroupState;
+use kafkarium_engine::group::snapshot::GroupSnapshot;
+use kafkarium_engine::group::{OFFSETS_TOPIC, coordinator_of};
+use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind, ReplicaRole, ReplicaStateReport};
+use kafkarium_engine::quota::image::QuotaImage;
+use kafkarium_engine::txn::TransactionCoordinators;
+use kafkarium_engine::txn::metadata::TransactionStatus;
+use kafkarium_faults::{BrokerExit, CLIENTS, Fault, FaultTarget};
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_view::PartitionName;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{ControlFlow, RangeInclusive};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-/// Something that is wrong at a moment.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Fact {
-    /// The process has ended, or is suspended.
-    Down(BrokerId),
-    /// The node is down, starts, stops or is fenced.
-    NotServing(BrokerId),
-    NoBroker,
-    /// No running node is the active controller.
-    NoController,
-    /// A link has a fault, in either direction. The lower id comes first.
-    FaultyLink(BrokerId, BrokerId),
-    FaultyDisk(BrokerId),
-    NoLeader(PartitionName),
-    /// The leader has records above its high watermark.
-    Uncommitted(PartitionName),
-    OutOfSync(PartitionName),
-    /// The broker is out of sync in a partition that has a leader.
-    FollowsOutOfSync(BrokerId),
-    /// The broker acts as a leader, and the newest metadata has another.
-    StaleLeader(PartitionName, BrokerId),
-    Reassigning,
-    /// This many partitions have no leader, of internal topics or of the others.
-    LeaderlessCount {
-        is_internal: bool,
-        count: usize,
-    },
-    /// A producer has records in flight, and this many acknowledged batches.
-    ProducerWaits {
-        client: u32,
-        acked: usize,
-    },
-    /// The group has not committed every record.
-    GroupLags(String),
+/// A decision of the controller counts for this long before it is committed, in milliseconds.
+const UNCOMMITTED_DECISION_MS: u64 = 1_000;
+/// How many earlier versions of the metadata a console may be left with when the quorum fails.
+const EARLIER_IMAGES_MAX: usize = 4;
+
+/// The cluster at one moment.
+#[derive(Debug)]
+pub(super) struct Truth {
+    pub(super) at_ms: u64,
+    /// The console needs no link to observe the cluster.
+    is_hosted: bool,
+    pub(super) nodes: BTreeMap<BrokerId, NodeTruth>,
+    /// The active controller of the newest epoch.
+    pub(super) controller: Option<BrokerId>,
+    /// The links with a fault in either direction, the lower id first, and whether the fault blocks every message.
+    links: BTreeMap<[BrokerId; 2], bool>,
+    /// The committed metadata first. While no console can get that, the older versions that processes have or had follow.
+    images: Vec<Arc<MetadataImage>>,
+    /// The leaders that a controller has just chosen, and that the metadata does not have yet.
+    decided_leaders: BTreeMap<PartitionId, Option<BrokerId>>,
+    replicas: BTreeMap<PartitionId, BTreeMap<BrokerId, ReplicaTruth>>,
+    /// A new leader starts below the high watermark of its predecessor, so both are true for a while.
+    high_watermarks: BTreeMap<PartitionId, RangeInclusive<i64>>,
+    /// `min.insync.replicas` of the topics that lack a replica in some version of the metadata.
+    min_isr: BTreeMap<TopicId, usize>,
+    pub(super) groups: BTreeMap<Arc<str>, GroupTruth>,
+    /// The producers with `acks=all` that have records in flight, each with its number of acknowledged batches.
+    pub(super) waiting_producers: BTreeMap<u32, usize>,
+    /// The ongoing transactions by their id. Those of a coordinator that is down stay as they were.
+    pub(super) transactions: BTreeMap<Arc<str>, TransactionTruth>,
 }
 
-impl Fact {
-    pub(super) fn link(one: BrokerId, other: BrokerId) -> Fact {
-        Fact::FaultyLink(one.min(other), one.max(other))
+#[derive(Debug)]
+pub(super) struct NodeTruth {
+    pub(super) power: SimProcessState,
+    pub(super) incarnation: u32,
+    pub(super) last_exit: BrokerExit,
+    pub(super) is_dedicated_controller: bool,
+    /// It runs, and has finished its start. It may be fenced.
+    pub(super) serves: bool,
+    pub(super) is_stopping: bool,
+    /// It runs, and is the leader of the quorum as far as it knows.
+    pub(super) leads_quorum: bool,
+    pub(super) has_faulty_disk: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct ReplicaTruth {
+    /// Its state in the broker; `None` unless the process runs.
+    pub(super) state: Option<ReplicaStateReport>,
+    pub(super) log_end: i64,
+    /// For each possible leader, the offset up to which both logs have the same records.
+    shared_ends: Vec<(BrokerId, RangeInclusive<i64>)>,
+}
+
+/// A group as its coordinator has it, or as the last one had it.
+#[derive(Debug, Clone)]
+pub(super) struct GroupTruth {
+    pub(super) has_coordinator: bool,
+    /// Its partition of `__consumer_offsets`.
+    pub(super) offsets_partition: PartitionName,
+    pub(super) members: usize,
+    pub(super) is_stable: bool,
+    /// The committed offsets. A share group has finished some records after its start offset, so its position is a range.
+    pub(super) positions: BTreeMap<PartitionId, RangeInclusive<i64>>,
+    /// The partitions that its members own.
+    pub(super) assigned: BTreeSet<PartitionId>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct TransactionTruth {
+    /// It began after this time, by the simulator's clock.
+    pub(super) since_ms: u64,
+    /// Its start by the wall clock of its coordinator, which tells it from the next one.
+    started_at_ms: i64,
+    pub(super) has_coordinator: bool,
+}
+
+/// What brokers have reported, and a process that ends before the next sample would take with it.
+#[derive(Debug, Default)]
+pub(super) struct ProgressSinceSample {
+    /// The last high watermark of the newest leader epoch, with that epoch.
+    high_watermarks: BTreeMap<PartitionId, (i32, i64)>,
+    decisions: BTreeMap<PartitionId, LeaderDecision>,
+}
+
+#[derive(Debug)]
+struct LeaderDecision {
+    at_ms: u64,
+    leader: Option<BrokerId>,
+    leader_epoch: i32,
+}
+
+impl ProgressSinceSample {
+    pub(super) fn on_event(&mut self, at_ms: u64, event: &EventKind) {
+        match *event {
+            EventKind::HighWatermark { partition, leader_epoch, offset }
+            | EventKind::BecameLeader { partition, leader_epoch, high_watermark: offset, .. } => {
+                let newest = self.high_watermarks.entry(partition).or_insert((leader_epoch, offset));
+                *newest = (leader_epoch, offset).max(*newest);
+            }
+            EventKind::LeaderElected { partition, leader, leader_epoch, .. } => {
+                self.decisions.insert(partition, LeaderDecision { at_ms, leader, leader_epoch });
+            }
+            _ => {}
+        }
     }
 }
 
+/// A partition by one version of the metadata.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct PartitionTruth<'a> {
+    pub(super) truth: &'a Truth,
+    pub(super) id: PartitionId,
+    pub(super) state: &'a PartitionState,
+    /// The leader in that metadata, or the one that the controller has just chosen.
+    pub(super) leader: Option<BrokerId>,
+}
+
+impl<'a> PartitionTruth<'a> {
+    pub(super) fn replica(self, broker: BrokerId) -> Option<&'a ReplicaTruth> {
+        self.truth.replicas.get(&self.id)?.get(&broker)
+    }
+
+    /// The leader, if it serves clients.
+    pub(super) fn serving_leader(self) -> Option<BrokerId> {
+        self.leader.filter(|leader| self.truth.node_is(*leader, |node| node.serves))
+    }
+
+    /// The leader, if the console can observe it.
+    pub(super) fn observable_leader(self) -> Option<BrokerId> {
+        self.leader.filter(|leader| self.truth.is_observable(*leader))
+    }
+
+    /// The state of a replica that acts in this role.
+    pub(super) fn acting(self, broker: BrokerId, role: ReplicaRole) -> Option<&'a ReplicaStateReport> {
+        self.replica(broker)?.state.as_ref().filter(|state| state.role == role)
+    }
+
+    /// The state of the leader, if it has taken over.
+    pub(super) fn leader_state(self) -> Option<&'a ReplicaStateReport> {
+        self.acting(self.leader?, ReplicaRole::Leader)
+    }
+
+    /// The high watermark, if the leader has records above it.
+    pub(super) fn pending_high_watermark(self) -> Option<i64> {
+        self.leader_state().filter(|leader| leader.log_end > leader.high_watermark).map(|leader| leader.high_watermark)
+    }
+
+    pub(super) fn is_out_of_sync(self, broker: BrokerId) -> bool {
+        self.state.replicas.contains(&broker) && !self.state.isr.contains(&broker)
+    }
+
+    /// Whether a replica is out of the ISR, or is only listed there while its broker is down.
+    pub(super) fn lacks_replica(self) -> bool {
+        self.state.replicas.iter().any(|id| self.is_out_of_sync(*id) || !self.truth.is_observable(*id))
+    }
+
+    pub(super) fn is_below_min_isr(self) -> bool {
+        self.truth.min_isr.get(&self.id.topic).is_some_and(|min_isr| self.state.isr.len() < *min_isr)
+    }
+
+    /// Whether a replica acts as a follower of the present leader epoch.
+    pub(super) fn follows(self, broker: BrokerId) -> bool {
+        let state = self.acting(broker, ReplicaRole::Follower).or(self.acting(broker, ReplicaRole::Truncating));
+        state.is_some_and(|state| state.leader_epoch >= self.state.leader_epoch)
+    }
+
+    /// Whether a replica follows a leader that runs, over a link that delivers.
+    pub(super) fn fetches(self, broker: BrokerId) -> bool {
+        let reaches_leader = self.leader.is_some_and(|leader| !self.truth.is_link_blocked(leader, broker));
+        self.follows(broker) && self.leader_state().is_some() && reaches_leader
+    }
+
+    /// The offset up to which a replica has the leader's records. Without a leader, no record is known to diverge.
+    pub(super) fn shared_end(self, broker: BrokerId) -> Option<RangeInclusive<i64>> {
+        let replica = self.replica(broker)?;
+        let shared = replica.shared_ends.iter().find(|(leader, _)| Some(*leader) == self.leader);
+        Some(shared.map_or(replica.log_end..=replica.log_end, |(_, end)| end.clone()))
+    }
+}
+
+impl Truth {
+    /// The versions of a partition that a console may show.
+    pub(super) fn partition<'a>(&'a self, name: &PartitionName) -> Vec<PartitionTruth<'a>> {
+        let mut versions = Vec::new();
+        for topic in self.images.iter().filter_map(|image| image.topic_by_name(&name.topic)) {
+            let Some(state) = topic.partitions.get(&name.partition) else { continue };
+            let id = PartitionId::new(topic.id, name.partition);
+            let committed = PartitionTruth { truth: self, id, state, leader: state.leader };
+            versions.push(committed);
+            versions.extend(self.decided_leaders.get(&id).map(|&leader| PartitionTruth { leader, ..committed }));
+        }
+        versions
+    }
+
+    /// Whether something holds for some version of a partition.
+    pub(super) fn may_be(&self, name: &PartitionName, holds: impl FnMut(PartitionTruth<'_>) -> bool) -> bool {
+        self.partition(name).into_iter().any(holds)
+    }
+
+    /// Whether something holds for every version of a partition.
+    pub(super) fn must_be(&self, name: &PartitionName, holds: impl FnMut(PartitionTruth<'_>) -> bool) -> bool {
+        let versions = self.partition(name);
+        let is_in_all = self.images.iter().all(|image| image.topic_ids.contains_key(&*name.topic));
+        is_in_all && !versions.is_empty() && versions.into_iter().all(holds)
+    }
+
+    /// The partitions of all versions of the metadata.
+    pub(super) fn partition_names(&self) -> BTreeSet<PartitionName> {
+        let partitions = self.images.iter().flat_map(|image| image.partitions());
+        partitions.map(|(id, topic, _)| PartitionName::new(&topic.name, id.partition)).collect()
+    }
+
+    pub(super) fn partition_id(&self, name: &PartitionName) -> Option<PartitionId> {
+        self.partition(name).first().map(|partition| partition.id)
+    }
+
+    /// Whether a console may be left with older metadata than the newest.
+    pub(super) fn has_several_versions(&self) -> bool {
+        self.images.len() > 1
+    }
+
+    pub(super) fn voters(&self) -> Vec<BrokerId> {
+        self.images.first().map(|image| image.voters.keys().copied().collect()).unwrap_or_default()
+    }
+
+    pub(super) fn has_quotas(&self) -> bool {
+        self.images.iter().any(|image| *image.quotas != QuotaImage::default())
+    }
+
+    pub(super) fn high_watermark(&self, id: PartitionId) -> Option<RangeInclusive<i64>> {
+        self.high_watermarks.get(&id).cloned()
+    }
+
+    pub(super) fn highest_log_end(&self, id: PartitionId) -> i64 {
+        self.replicas.get(&id).into_iter().flatten().map(|(_, replica)| replica.log_end).max().unwrap_or(0)
+    }
+
+    /// The replicas of a partition that act as its leader.
+    pub(super) fn acting_leaders(&self, id: PartitionId) -> impl Iterator<Item = &ReplicaStateReport> {
+        let states = self.replicas.get(&id).into_iter().flatten().filter_map(|(_, replica)| replica.state.as_ref());
+        states.filter(|state| state.role == ReplicaRole::Leader)
+    }
+
+    pub(super) fn node_is(&self, id: BrokerId, holds: impl FnOnce(&NodeTruth) -> bool) -> bool {
+        self.nodes.get(&id).is_some_and(holds)
+    }
+
+    pub(super) fn runs(&self, id: BrokerId) -> bool {
+        self.node_is(id, |node| node.power == SimProcessState::On)
+    }
+
+    pub(super) fn brokers(&self) -> impl Iterator<Item = BrokerId> {
+        self.nodes.iter().filter(|(_, node)| !node.is_dedicated_controller).map(|(id, _)| *id)
+    }
+
+    /// Whether a broker is fenced, by each version of the metadata.
+    pub(super) fn fencing(&self, id: BrokerId) -> impl Iterator<Item = bool> {
+        self.images.iter().map(move |image| image.brokers.get(&id).is_none_or(|known| known.fenced))
+    }
+
+    /// Whether a broker serves clients, and the console has a path to it.
+    pub(super) fn is_observable(&self, id: BrokerId) -> bool {
+        self.node_is(id, |node| node.serves) && (self.is_hosted || !self.is_link_blocked(id, CLIENTS))
+    }
+
+    pub(super) fn is_link_faulty(&self, one: BrokerId, other: BrokerId) -> bool {
+        self.links.contains_key(&link_ends(one, other))
+    }
+
+    pub(super) fn is_link_blocked(&self, one: BrokerId, other: BrokerId) -> bool {
+        self.links.get(&link_ends(one, other)) == Some(&true)
+    }
+
+    pub(super) fn has_faulty_link(&self) -> bool {
+        !self.links.is_empty()
+    }
+
+    /// Whether nothing keeps the controller from committing: it and a majority of the voters have working links and disks.
+    pub(super) fn has_working_quorum(&self) -> bool {
+        let (Some(controller), Some(image)) = (self.controller, self.images.first()) else { return false };
+        let works = |id: BrokerId| self.runs(id) && self.node_is(id, |node| !node.has_faulty_disk);
+        let connected = image.voters.keys().filter(|id| works(**id) && !self.is_link_faulty(controller, **id));
+        works(controller) && connected.count() > image.voters.len() / 2
+    }
+
+    /// Whether the console can get the controller's metadata. An attached one needs a broker that passes it on.
+    pub(super) fn reaches_controller(&self) -> bool {
+        let Some(controller) = self.controller.filter(|_| self.has_working_quorum()) else { return false };
+        self.is_hosted || self.brokers().any(|id| self.is_observable(id) && !self.is_link_faulty(id, controller))
+    }
+
+    /// Reads the present. `previous` has what processes forget when they end.
+    pub(super) fn read(
+        world: &World,
+        previous: Option<&Truth>,
+        progress: &ProgressSinceSample,
+        is_hosted: bool,
+    ) -> Truth {
+        let earlier_images = previous.map_or(&[][..], |previous| &previous.images);
+        let newest = newest_metadata(world).into_iter().chain(earlier_images).max_by_key(|image| image.end_offset);
+        let controllers = running(world).filter(|(_, broker)| broker.is_active_controller());
+        let mut truth = Truth {
+            at_ms: world.now.as_millis(),
+            is_hosted,
+            nodes: world.nodes.iter().map(|(id, node)| (*id, read_node(world, node))).collect(),
+            controller: controllers.max_by_key(|(_, broker)| broker.quorum().epoch()).map(|(id, _)| id),
+            links: read_links(world),
+            images: newest.into_iter().cloned().collect(),
+            decided_leaders: BTreeMap::new(),
+            replicas: BTreeMap::new(),
+            high_watermarks: BTreeMap::new(),
+            min_isr: BTreeMap::new(),
+            groups: BTreeMap::new(),
+            waiting_producers: BTreeMap::new(),
+            transactions: BTreeMap::new(),
+        };
+        let Some(image) = newest else { return truth };
+
+        if !truth.reaches_controller() {
+            let of_processes = running(world).filter(|(_, broker)| broker.serves_clients());
+            let earlier = earlier_images.iter().take(EARLIER_IMAGES_MAX);
+            truth.images.extend(of_processes.map(|(_, broker)| broker.metadata_image()).chain(earlier).cloned());
+            truth.images.sort_by_key(|image| Reverse(image.end_offset));
+            truth.images.dedup_by_key(|image| image.end_offset);
+        }
+        for (id, decision) in &progress.decisions {
+            let is_ahead = image.partition(*id).is_some_and(|state| state.leader_epoch < decision.leader_epoch);
+            if is_ahead && truth.at_ms <= decision.at_ms + UNCOMMITTED_DECISION_MS {
+                truth.decided_leaders.insert(*id, decision.leader);
+            }
+        }
+
+        truth.read_replicas(world);
+        truth.read_high_watermarks(previous, progress);
+        truth.read_groups(world, image, previous);
+        truth.read_transactions(world, image, previous);
+        truth.read_writes(world, image);
+        truth
+    }
+
+    fn read_replicas(&mut self, world: &World) {
+        let mut hosts: BTreeMap<PartitionId, BTreeSet<BrokerId>> = BTreeMap::new();
+        let mut leaders: BTreeSet<(PartitionId, BrokerId)> = BTreeSet::new();
+        for (id, _, state) in self.images.iter().flat_map(|image| image.partitions()) {
+            hosts.entry(id).or_default().extend(&state.replicas);
+            let decided = self.decided_leaders.get(&id).copied().flatten();
+            leaders.extend(state.leader.into_iter().chain(decided).map(|leader| (id, leader)));
+        }
+
+        for (id, brokers) in hosts {
+            let log_of = |broker: BrokerId| world.nodes.get(&broker)?.disk.partition_log(id);
+            let read = |broker: &BrokerId| {
+                let own = log_of(*broker);
+                let others = brokers.iter().filter(|other| *other != broker && leaders.contains(&(id, **other)));
+                let shared_ends = others.map(|leader| (*leader, shared_end(own, log_of(*leader)))).collect();
+                (*broker, ReplicaTruth { state: None, log_end: own.map_or(0, |log| log.end_offset), shared_ends })
+            };
+            self.replicas.insert(id, brokers.iter().map(read).collect());
+        }
+
+        for (id, broker) in running(world) {
+            for state in broker.replica_manager().snapshot(&BrokerSnapshotScope::default()) {
+                if let Some(replica) = self.replicas.get_mut(&state.partition).and_then(|all| all.get_mut(&id)) {
+                    replica.state = Some(state);
+                }
+            }
+        }
+    }
+
+    fn read_high_watermarks(&mut self, previous: Option<&Truth>, progress: &ProgressSinceSample) {
+        for id in self.replicas.keys() {
+            let acting = self.acting_leaders(*id).map(|leader| (leader.leader_epoch, leader.high_watermark));
+            let newest = acting.chain(progress.high_watermarks.get(id).copied()).max().map_or(0, |(_, offset)| offset);
+            let earlier = previous.and_then(|previous| previous.high_watermark(*id)).map_or(0, |range| *range.end());
+
+            // After an unclean election, the log can end below the earlier high watermark.
+            let leader = self.acting_leaders(*id).max_by_key(|leader| leader.leader_epoch);
+            let kept = leader.map_or(earlier, |leader| earlier.min(leader.log_end));
+            self.high_watermarks.insert(*id, newest..=newest.max(kept));
+        }
+    }
+
+    fn read_groups(&mut self, world: &World, image: &MetadataImage, previous: Option<&Truth>) {
+        for (name, group) in previous.iter().flat_map(|previous| &previous.groups) {
+            self.groups.insert(Arc::clone(name), GroupTruth { has_coordinator: false, ..group.clone() });
+        }
+        for (id, broker) in running(world) {
+            for group in broker.group_coordinators().snapshot(broker.metadata_image(), &broker.config().cluster) {
+                let is_coordinator = coordinator_of(image, &group.group) == Some(id);
+                if is_coordinator || !self.groups.contains_key(&group.group) {
+                    let read = self.read_group(world, image, &group);
+                    let has_coordinator = is_coordinator && self.is_observable(id);
+                    self.groups.insert(group.group, GroupTruth { has_coordinator, ..read });
+                }
+            }
+        }
+    }
+
+    fn read_group(&self, world: &World, image: &MetadataImage, group: &GroupSnapshot) -> GroupTruth {
+        let id_of = |topic: &str, number: i32| Some(PartitionId::new(*image.topic_ids.get(topic)?, number));
+        let mut positions = BTreeMap::new();
+        for (topic, offsets) in &group.offsets {
+            for (number, committed) in offsets {
+                positions.extend(id_of(topic, *number).map(|id| (id, committed.offset..=committed.offset)));
+            }
+        }
+
+        if group.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE) {
+            positions = self.groups.get(&group.group).map(|known| known.positions.clone()).unwrap_or_default();
+            for share in running(world).flat_map(|(_, broker)| broker.share_partition_snapshots(&group.group)) {
+                let is_waiting = |state| matches!(state, ShareRecordState::Available | ShareRecordState::Acquired);
+                let is_contiguous = share.ranges.iter().all(|range| is_waiting(range.state));
+                positions.insert(share.partition, share.start..=if is_contiguous { share.start } else { share.end });
+            }
+        }
+
+        let owned = group.members.iter().flat_map(|member| &member.owns);
+        GroupTruth {
+            has_coordinator: true,
+            offsets_partition: PartitionName::new(OFFSETS_TOPIC, group.partition),
+            members: group.members.len(),
+            is_stable: group.consumer.as_ref().map_or(group.state == ClassicGroupState::Stable, |consumer| {
+                consumer.state == ConsumerGroupState::Stable
+            }),
+            positions,
+            assigned: owned.filter_map(|(topic, number)| id_of(topic, *number)).collect(),
+        }
+    }
+
+    fn read_transactions(&mut self, world: &World, image: &MetadataImage, previous: Option<&Truth>) {
+        let Some(previous) = previous else { return };
+        for (id, known) in &previous.transactions {
+            self.transactions.insert(Arc::clone(id), TransactionTruth { has_coordinator: false, ..*known });
+        }
+
+        for (node, broker) in running(world) {
+            for one in broker.transaction_coordinators().snapshot() {
+                let state = TransactionCoordinators::partition_of(image, &one.id).and_then(|id| image.partition(id));
+                if state.is_none_or(|state| state.leader != Some(node)) {
+                    continue;
+                }
+
+                let started_at_ms = one.state.started_at_ms;
+                let same = self.transactions.remove(&one.id).filter(|known| known.started_at_ms == started_at_ms);
+                if one.state.status == TransactionStatus::Ongoing {
+                    // A new coordinator can find a transaction that its predecessor began a moment before it ended.
+                    let by_wall_clock = u64::try_from(started_at_ms - wall_time(Instant::ZERO).0).unwrap_or(0);
+                    let is_skewed = world.nodes.values().any(|node| node.skew_ms != 0) || by_wall_clock > self.at_ms;
+                    let first_ms = if is_skewed { previous.at_ms } else { by_wall_clock.min(previous.at_ms) };
+                    let since_ms = same.map_or(first_ms, |known| known.since_ms);
+                    let has_coordinator = self.is_observable(node);
+                    self.transactions.insert(one.id, TransactionTruth { since_ms, started_at_ms, has_coordinator });
+                }
+            }
+        }
+    }
+
+    /// Reads which partitions refuse writes, and which producers wait.
+    fn read_writes(&mut self, world: &World, image: &MetadataImage) {
+        let config = &world.nodes.values().next().expect("a cluster has nodes").config.cluster;
+        for (id, topic, state) in self.images.iter().flat_map(|image| image.partitions()) {
+            if state.isr.len() < state.replicas.len() {
+                let min_isr = || state.effective_min_isr(min_insync_replicas(image, config, &topic.name));
+                self.min_isr.entry(id.topic).or_insert_with(min_isr);
+            }
+        }
+
+        for client in world.clients.values().filter(|client| !client.is_paused && !client.drops_responses) {
+            let Some(producer) = client.as_producer() else { continue };
+            let waits = producer.config().acks == Acks::All && producer.pending_count() > 0;
+            if waits && image.topic_by_name(&producer.config().topic).is_some() {
+                self.waiting_producers.insert(client.id().0, producer.acked.len());
+            }
+        }
+    }
+}
+
+fn link_ends(one: BrokerId, other: BrokerId) -> [BrokerId; 2] {
+    [one.min(other), one.max(other)]
+}
+
 fn running(world: &World) -> impl Iterator<Item = (BrokerId, &Broker)> {
-    world
-        .nodes
-        .iter()
-        .filter(|(_, node)| node.power == SimProcessState::On)
-        .filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)))
+    let nodes = world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On);
+    nodes.filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)))
 }
 
 /// The newest metadata that any process has applied.
-fn committed_metadata(world: &World) -> Option<&Arc<MetadataImage>> {
+pub(super) fn newest_metadata(world: &World) -> Option<&Arc<MetadataImage>> {
     let of_processes = world
         .nodes
         .values()
@@ -76,174 +524,62 @@ fn committed_metadata(world: &World) -> Option<&Arc<MetadataImage>> {
     of_processes.max_by_key(|image| image.end_offset)
 }
 
-/// Everything that is wrong now. `metadata` keeps the newest image, which processes forget when they restart.
-pub(super) fn present_facts(world: &World, metadata: &mut Option<Arc<MetadataImage>>) -> BTreeSet<Fact> {
-    let mut facts = BTreeSet::new();
-    *metadata = metadata.iter().chain(committed_metadata(world)).max_by_key(|image| image.end_offset).cloned();
-    let image = metadata.as_deref();
-    let serving: BTreeMap<_, _> = running(world).filter(|(_, broker)| broker.serves_clients()).collect();
-    for (id, node) in &world.nodes {
-        let is_down = node.power != SimProcessState::On;
-        let is_fenced = image.and_then(|image| image.brokers.get(id)).is_none_or(|known| known.fenced);
-        let serves = serving.get(id).is_some_and(|broker| !broker.is_shutting_down()) && !is_fenced;
-        facts.extend(is_down.then_some(Fact::Down(*id)));
-        facts.extend((is_down || !serves && !node.config.is_dedicated_controller).then_some(Fact::NotServing(*id)));
-        facts.extend(node.has_disk_problem(world.now).then_some(Fact::FaultyDisk(*id)));
+fn read_node(world: &World, node: &SimBroker) -> NodeTruth {
+    let disk = FaultTarget::Disk(node.config.broker);
+    NodeTruth {
+        power: node.power,
+        incarnation: node.incarnation,
+        last_exit: node.last_exit,
+        is_dedicated_controller: node.config.is_dedicated_controller,
+        serves: node.power == SimProcessState::On && node.broker.as_ref().is_some_and(Broker::serves_clients),
+        is_stopping: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
+        leads_quorum: node.power == SimProcessState::On
+            && node.broker.as_ref().is_some_and(|one| one.quorum().is_leader()),
+        has_faulty_disk: node.has_disk_problem(world.now)
+            || world.faults.injected().any(|fault| fault.target() == disk),
     }
-    if world.brokers().all(|(id, _)| facts.contains(&Fact::NotServing(*id))) {
-        facts.insert(Fact::NoBroker);
+}
+
+fn read_links(world: &World) -> BTreeMap<[BrokerId; 2], bool> {
+    let mut links: BTreeMap<[BrokerId; 2], bool> = BTreeMap::new();
+    let mut add = |from, to, is_blocked: bool| *links.entry(link_ends(from, to)).or_default() |= is_blocked;
+    for ((from, to), link) in world.network.faulty_links() {
+        add(from, to, link.is_cut);
     }
-    facts.extend(running(world).all(|(_, broker)| !broker.is_active_controller()).then_some(Fact::NoController));
-    facts.extend(world.network.faulty_links().map(|((from, to), _)| Fact::link(from, to)));
-    facts.extend(world.faults.injected().filter_map(|fault| match fault.target() {
-        FaultTarget::Link((from, to)) => Some(Fact::link(from, to)),
-        FaultTarget::Disk(id) => Some(Fact::FaultyDisk(id)),
-        _ => None,
-    }));
     for fault in world.faults.injected() {
+        if let FaultTarget::Link((from, to)) = fault.target() {
+            add(from, to, world.links.faults((from, to)).is_blocked());
+        }
         if let Fault::DropMessages { broker: Some(broker), .. } = fault {
-            facts.extend(world.nodes.keys().map(|other| Fact::link(*broker, *other)));
+            world.nodes.keys().filter(|other| *other != broker).for_each(|other| add(*broker, *other, false));
         }
     }
-    for client in world.clients.values().filter(|client| !client.is_paused && !client.drops_responses) {
-        let waiting =
-            client.as_producer().filter(|producer| producer.config().acks == Acks::All && producer.pending_count() > 0);
-        let has_topic = |topic: &str| image.is_some_and(|image| image.topic_by_name(topic).is_some());
-        facts.extend(
-            waiting
-                .filter(|producer| has_topic(&producer.config().topic))
-                .map(|producer| Fact::ProducerWaits { client: client.id().0, acked: producer.acked.len() }),
-        );
-    }
-    if let Some(image) = image {
-        add_partition_facts(&mut facts, image, &serving);
-    }
-    facts
+    links
 }
 
-fn add_partition_facts(facts: &mut BTreeSet<Fact>, image: &MetadataImage, serving: &BTreeMap<BrokerId, &Broker>) {
-    let mut leaders: BTreeMap<PartitionId, Vec<(BrokerId, ReplicaStateReport)>> = BTreeMap::new();
-    for (id, broker) in serving {
-        let led = broker
-            .replica_manager()
-            .snapshot(&BrokerSnapshotScope::default())
-            .into_iter()
-            .filter(|replica| replica.role == ReplicaRole::Leader);
-        led.for_each(|replica| leaders.entry(replica.partition).or_default().push((*id, replica)));
-    }
-    let mut leaderless = [0, 0];
-    for (id, topic, state) in image.partitions() {
-        let name = || PartitionName::new(&topic.name, id.partition);
-        let out_of_sync = || state.replicas.iter().filter(|broker| !state.isr.contains(broker));
-        facts.extend(out_of_sync().next().map(|_| Fact::OutOfSync(name())));
-        facts.extend(state.is_reassigning().then_some(Fact::Reassigning));
-        if state.leader.is_some_and(|leader| serving.contains_key(&leader)) {
-            facts.extend(out_of_sync().copied().map(Fact::FollowsOutOfSync));
-        } else {
-            facts.insert(Fact::NoLeader(name()));
-            leaderless[usize::from(topic.name.starts_with("__"))] += 1;
+/// The offset up to which a log has the records of the leader's. It is a range if the leader has cleaned the records that would decide it.
+pub(super) fn shared_end(
+    own: Option<&SimDiskPartitionLog>,
+    leader: Option<&SimDiskPartitionLog>,
+) -> RangeInclusive<i64> {
+    let Some(own) = own else { return 0..=0 };
+    let leader_end = leader.map_or(0, |log| log.end_offset);
+    let mut end = own.end_offset.min(leader_end);
+
+    for header in own.batches_from(own.start_offset).rev().map(|batch| &batch.header) {
+        if header.base_offset >= end {
+            continue;
         }
-        for (broker, replica) in leaders.get(&id).into_iter().flatten() {
-            facts.extend((state.leader != Some(*broker)).then(|| Fact::StaleLeader(name(), *broker)));
-            facts.extend((replica.log_end > replica.high_watermark).then(|| Fact::Uncommitted(name())));
-        }
-    }
-    for (is_internal, count) in [false, true].into_iter().zip(leaderless) {
-        facts.insert(Fact::LeaderlessCount { is_internal, count });
-    }
-}
-
-/// A batch that a leader has appended.
-#[derive(Debug)]
-struct AppendedBatch {
-    offset: i64,
-    leader_epoch: i32,
-    crc: u32,
-    record_count: u64,
-}
-
-/// The events of a run that stay true.
-#[derive(Debug, Default)]
-pub(super) struct RunHistory {
-    appended: BTreeMap<PartitionId, Vec<AppendedBatch>>,
-    /// The brokers that have won an election without being eligible.
-    pub(super) unclean_leaders: BTreeSet<BrokerId>,
-}
-
-impl RunHistory {
-    pub(super) fn on_step(&mut self, outcome: &SimStepOutcome) {
-        use PartitionElectionReason::{LastKnownLeader, Unclean};
-        for event in &outcome.events {
-            match event.kind {
-                EventKind::Appended { partition, first, last, crc, leader_epoch, .. } => self
-                    .appended
-                    .entry(partition)
-                    .or_default()
-                    .push(AppendedBatch { offset: first, leader_epoch, crc, record_count: last.abs_diff(first) + 1 }),
-                EventKind::LeaderElected { leader, reason: Unclean | LastKnownLeader, .. } => {
-                    self.unclean_leaders.extend(leader)
-                }
-                _ => {}
+        let other = leader.and_then(|log| log.batches_from(header.base_offset).next()).map(|batch| &batch.header);
+        match other {
+            // One leader writes an epoch, so two logs with the same epoch at an offset are equal up to there (KIP-101).
+            Some(other) if other.leader_epoch == header.leader_epoch => {
+                let is_adjacent = header.last_offset() + 1 >= end;
+                return if is_adjacent { end..=end } else { header.last_offset() + 1..=end };
             }
+            Some(other) if other.base_offset <= header.base_offset => end = header.base_offset,
+            _ => return 0..=end,
         }
     }
-
-    /// The bounds of the lost records. At least those are lost whose acknowledgement a client has received, and at most all that a leader has appended.
-    pub(super) fn lost_records(&self, world: &World) -> RangeInclusive<u64> {
-        let producers = world.clients.values().filter_map(|client| client.as_producer());
-        let mut received: BTreeSet<(i64, u32)> = producers
-            .flat_map(|one| {
-                one.acked.iter().map(|batch| (batch.base_offset, batch.crc)).chain(one.acked_by_leader.iter().copied())
-            })
-            .collect();
-        let mut least = 0;
-        let mut most = 0;
-        for (id, batches) in &self.appended {
-            let leader = leader_batches(world, *id);
-            // A producer can send a truncated batch again, and get the same offset in a later epoch.
-            let may_keep = |batch: &&AppendedBatch| leader.as_ref().is_none_or(|log| log.may_have_cleaned(batch));
-            let cleaned: BTreeSet<_> = batches.iter().filter(may_keep).map(|batch| (batch.offset, batch.crc)).collect();
-            for batch in batches {
-                let key = (batch.offset, batch.crc);
-                if leader.as_ref().is_some_and(|log| log.stored.contains(&key)) {
-                    continue;
-                }
-                most += batch.record_count;
-                if !cleaned.contains(&key) && received.remove(&key) {
-                    least += batch.record_count;
-                }
-            }
-        }
-        least..=most
-    }
-}
-
-/// What the log of a leader holds.
-struct LeaderBatches {
-    /// Retention or compaction may have removed records below this offset.
-    clean_end: i64,
-    /// Each leader epoch, and its first offset.
-    epochs: Vec<(i32, i64)>,
-    /// The offset and the checksum of each batch.
-    stored: BTreeSet<(i64, u32)>,
-}
-
-impl LeaderBatches {
-    /// Retention and compaction remove records on purpose, but no later leader writes at their offsets.
-    fn may_have_cleaned(&self, batch: &AppendedBatch) -> bool {
-        batch.offset < self.clean_end
-            && self.epochs.iter().all(|(epoch, start)| *epoch <= batch.leader_epoch || *start > batch.offset)
-    }
-}
-
-fn leader_batches(world: &World, id: PartitionId) -> Option<LeaderBatches> {
-    let node = world.nodes.get(&committed_metadata(world)?.partition(id)?.leader?)?;
-    let led = node.broker.as_ref()?.leader_log_cleanup_progress(id)?;
-    let log = node.broker.as_ref()?.replica_manager().partition_log(id)?;
-    let mut stored = BTreeSet::new();
-    let scanned = node.disk.scan_headers(led.log, log.start_offset(), &mut |header| {
-        stored.insert((header.base_offset, header.crc));
-        ControlFlow::Continue(())
-    });
-    scanned.ok().map(|_| LeaderBatches { clean_end: led.clean_end, epochs: log.epochs().collect(), stored })
+    if own.start_offset == 0 { end..=end } else { 0..=end }
 }

@@ -1,0 +1,70 @@
+//! The simulator's rule for consoles (`cluster/sim/assessment`), on a hosted and on an attached console: both pass it, it reaches every kind of
+//! finding, and it finds planted bugs.
+
+pub(crate) mod console;
+mod planted_bugs;
+mod scripts;
+
+use console::AttachedConsole;
+use kafkarium_sim::assessment::{ConsoleAssessment, assess_seed};
+use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
+use kafkarium_tui::scene::scene_log_cells;
+
+/// Seeds on which the cluster's own console has made a false statement.
+const HOSTED_REGRESSION_SEEDS: [u64; 6] = [
+    2_026_123_484, // The next message shows a loss long after the link has healed.
+    2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
+    4,             // A leader and a follower are suspended between two reports.
+    9,             // A follower copies a compacted log, so its old epochs begin at other offsets.
+    955,           // A log is compacted before an election.
+    1433,          // A heartbeat unfences a broker whose metadata has not arrived.
+];
+
+/// Seeds on which an attached console has made a false statement.
+const ATTACHED_REGRESSION_SEEDS: [u64; 10] = [
+    13,   // The console reaches no broker.
+    53,   // A new leader lacks the records of a stall.
+    69,   // A dedicated controller runs, and does not fetch.
+    80,   // A dedicated controller returns while all brokers are down.
+    113,  // A fenced broker returns while the console reaches no broker.
+    350,  // The console reaches a broker again, and has old metadata.
+    493,  // A fenced broker has not been asked since it led.
+    553,  // A former leader returns before the metadata changes.
+    640,  // The leader of a stall leads again in a later epoch.
+    1902, // Brokers have different metadata until a controller returns.
+];
+
+fn assess_attached(seed: u64) -> SimRunReport {
+    let run = SimRun::new(SimOptions::for_seed(seed), None);
+    let mut assessment = ConsoleAssessment::new(run, |_| AttachedConsole::new(), scene_log_cells);
+    assessment.run_planned_faults();
+    assessment.into_report()
+}
+
+/// The first seeds of a list, or all with `FULL_SWEEPS`.
+fn sample(seeds: &[u64], count: usize) -> impl Iterator<Item = u64> {
+    seeds.iter().copied().take(if std::env::var_os("FULL_SWEEPS").is_some() { seeds.len() } else { count })
+}
+
+fn assert_all_pass(reports: impl Iterator<Item = SimRunReport>) {
+    let describe = |report: SimRunReport| Some(format!("seed {}: {}", report.seed, report.failure?.violation));
+    let failures: Vec<String> = reports.filter_map(describe).collect();
+    assert!(failures.is_empty(), "{} seeds fail:\n{}", failures.len(), failures.join("\n"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn seeds_that_had_false_statements_pass() {
+    let assess = |seed| assess_seed(SimOptions::for_seed(seed), scene_log_cells);
+    assert_all_pass(sample(&HOSTED_REGRESSION_SEEDS, 2).map(assess));
+}
+
+/// `ATTACHED_SEEDS` sets the number of further seeds, and `ATTACHED_SEED` the first of them.
+#[test]
+#[ignore = "slow"]
+fn an_attached_console_is_true_under_random_faults() {
+    let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().expect("a number"));
+    let first = number("ATTACHED_SEED", 1);
+    let further = first..first + number("ATTACHED_SEEDS", 0);
+    assert_all_pass(sample(&ATTACHED_REGRESSION_SEEDS, 1).chain(further).map(assess_attached));
+}

@@ -1,0 +1,267 @@
+//! Judges what a console shows of groups: their members, their lag and its age, and the findings about them.
+
+use super::console::ConsoleOutput;
+use super::findings::is_leaderless;
+use super::history::{LagBounds, Period};
+use super::judge::Judge;
+use super::truth::{GroupTruth, PartitionTruth, Truth};
+use kafkarium_protocol::ids::PartitionId;
+use kafkarium_view::{
+    CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow, GroupState, RecordAge,
+    STUCK_AFTER_MS, StuckGroup,
+};
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+/// A console measures an age in steps of this many milliseconds.
+const AGE_STEP_MS: u64 = 2_000;
+/// A finding counts the rebalances of this period, in milliseconds.
+const REBALANCES_PERIOD_MS: u64 = 30_000;
+
+impl Truth {
+    /// The sums of a group's positions and of the ends of its partitions; `None` without a committed offset.
+    pub(super) fn group_lag(&self, name: &str) -> Option<LagBounds> {
+        self.lag_from(&self.groups.get(name)?.positions)
+    }
+
+    fn lag_from(&self, positions: &BTreeMap<PartitionId, RangeInclusive<i64>>) -> Option<LagBounds> {
+        let add =
+            |sum: RangeInclusive<i64>, part: RangeInclusive<i64>| sum.start() + part.start()..=sum.end() + part.end();
+        let parts = positions.iter().filter_map(|(id, position)| {
+            // A committed offset beyond the end of one partition does not make up for the lag in another.
+            let end = self.high_watermark(*id)?;
+            let end = *end.start().max(position.start())..=*end.end().max(position.start());
+            Some(LagBounds { position: position.clone(), end })
+        });
+        parts.reduce(|sum, part| LagBounds { position: add(sum.position, part.position), end: add(sum.end, part.end) })
+    }
+
+    fn group_is(&self, name: &str, holds: impl FnOnce(&GroupTruth) -> bool) -> bool {
+        self.groups.get(name).is_some_and(holds)
+    }
+
+    /// Whether the console can read a group's offsets, and the end of each of its partitions.
+    fn is_lag_observable(&self, name: &str) -> bool {
+        let is_led = |id: &PartitionId| {
+            let mut names = self.partition_names().into_iter().filter(|name| self.partition_id(name) == Some(*id));
+            names.any(|name| self.must_be(&name, |one| !is_leaderless(one) && one.leader_state().is_some()))
+        };
+        self.group_is(name, |group| {
+            group.has_coordinator && !group.positions.is_empty() && group.positions.keys().all(is_led)
+        })
+    }
+}
+
+impl PartitionTruth<'_> {
+    fn committed_by(self, group: &str) -> Option<i64> {
+        self.truth.groups.get(group)?.positions.get(&self.id).map(|position| *position.start())
+    }
+
+    pub(super) fn has_commit_beyond_end(self, group: &str) -> bool {
+        self.leader_state().is_some_and(|leader| self.committed_by(group) > Some(leader.log_end))
+    }
+}
+
+impl Judge<'_> {
+    pub(super) fn judge_groups(&mut self, output: &ConsoleOutput) {
+        let view = &output.view;
+        let summaries = view.group_summaries.iter().flat_map(|groups| &groups.rows);
+        let listed = view.groups.iter().flat_map(|groups| &groups.rows);
+        let rows: Vec<&GroupRow> = listed.chain(summaries.clone().map(|summary| &summary.row)).collect();
+        if output.request.groups.is_some() || output.request.group_summaries.is_some() {
+            for name in self.now().groups.keys() {
+                let is_listed = rows.iter().any(|row| row.name == *name);
+                self.require("missing group", name, is_listed, |truth| truth.group_is(name, |one| one.has_coordinator));
+            }
+        }
+
+        rows.into_iter().for_each(|row| self.judge_group_row(row));
+        for summary in summaries {
+            let name = &summary.row.name;
+            if let Some(age) = summary.age {
+                self.check("age of a lag", name, age, self.was_age(name, None, age));
+            }
+        }
+        if let Some(detail) = view.groups.as_ref().and_then(|groups| groups.detail.as_ref()) {
+            self.judge_group_detail(detail);
+        }
+    }
+
+    fn judge_group_row(&mut self, row: &GroupRow) {
+        let name = &row.name;
+        let period = self.just_now();
+        let has_state = |group: &GroupTruth| match row.state {
+            GroupState::NoCoordinator => !group.has_coordinator,
+            GroupState::Empty => group.members == 0,
+            GroupState::Stable => group.is_stable,
+            GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling => {
+                !group.is_stable
+            }
+        };
+        self.check("group state", name, row.state, period.any(|truth| truth.group_is(name, has_state)));
+
+        // Beside the mark of a missing coordinator, the members are the last known ones.
+        if let Some(members) = row.members {
+            let period = if row.state == GroupState::NoCoordinator { self.ever() } else { period };
+            let count = |truth: &Truth| truth.groups.get(name).and_then(|group| i64::try_from(group.members).ok());
+            let is_true = period.spans(members.try_into().unwrap_or(i64::MAX), |truth| count(truth).map(|n| n..=n));
+            self.check("members of a group", name, members, is_true);
+        }
+
+        self.require("missing lag of a group", name, row.lag.is_some(), |truth| truth.is_lag_observable(name));
+        if let Some(lag) = row.lag {
+            // The ends can be from just before the group's first commit in a partition.
+            let positions = self.now().groups.get(name).map(|group| &group.positions);
+            let bounds = |truth: &Truth| [truth.group_lag(name), positions.and_then(|now| truth.lag_from(now))];
+            self.check("lag of a group", name, lag, period.spans_lag(lag, |truth| bounds(truth).into_iter().flatten()));
+        }
+        if let Some(stale) = row.stale_lag {
+            let measured_ms = self.now().at_ms.saturating_sub(stale.age_ms);
+            let then = self.history.period(measured_ms.saturating_sub(self.tolerances.value_ms), u64::MAX);
+            self.check("old lag of a group", name, stale, then.spans_lag(stale.records, |truth| truth.group_lag(name)));
+        }
+    }
+
+    fn judge_group_detail(&mut self, detail: &GroupDetail) {
+        let period = if detail.state == GroupState::NoCoordinator { self.ever() } else { self.just_now() };
+        for partition in &detail.partitions {
+            let subject = format!("{} in {}", detail.name, partition.name);
+            let position = |truth: &Truth| {
+                truth.groups.get(&detail.name)?.positions.get(&truth.partition_id(&partition.name)?).cloned()
+            };
+            if let Some(committed) = partition.committed {
+                self.check("committed offset", &subject, committed, period.spans(committed, position));
+            }
+            if let Some(lag) = partition.lag() {
+                let bounds = |truth: &Truth| {
+                    let end = truth.high_watermark(truth.partition_id(&partition.name)?)?;
+                    Some(LagBounds { position: position(truth)?, end })
+                };
+                self.check("lag of a group in a partition", &subject, lag, self.just_now().spans_lag(lag, bounds));
+            }
+            if let Some(age) = partition.age {
+                let is_true = self.was_age(&detail.name, self.now().partition_id(&partition.name), age);
+                self.check("age of a lag in a partition", &subject, age, is_true);
+            }
+        }
+    }
+
+    /// Whether the oldest record that a group has not committed was about this old, in one partition or in all.
+    fn was_age(&self, name: &str, only: Option<PartitionId>, shown: RecordAge) -> bool {
+        let bounds = |truth: &Truth| {
+            let mut least_ms = 0;
+            let mut most_ms = 0;
+            for (id, position) in
+                truth.groups.get(name)?.positions.iter().filter(|(id, _)| only.is_none_or(|only| only == **id))
+            {
+                if truth.high_watermark(*id).is_some_and(|end| end.end() > position.start()) {
+                    let arrival_ms = self.history.arrival_ms(*id, *position.start());
+                    most_ms = most_ms.max(truth.at_ms.saturating_sub(*arrival_ms.start()));
+                    least_ms = least_ms.max(truth.at_ms.saturating_sub(*arrival_ms.end()));
+                }
+            }
+            Some(least_ms.saturating_sub(AGE_STEP_MS).cast_signed()..=(most_ms + AGE_STEP_MS).cast_signed())
+        };
+
+        // An age is computed from a history, as a finding is.
+        let shown_ms = shown.ms().cast_signed();
+        match shown {
+            RecordAge::Measured(_) => self.lately().spans(shown_ms, bounds),
+            RecordAge::AtLeast(_) => self.lately().samples().filter_map(bounds).any(|age_ms| *age_ms.end() >= shown_ms),
+            // It bounds the records that the group has not fetched, so the group needs members that can fetch.
+            RecordAge::AtMost(_) => self.lately().any(|truth| {
+                let can_fetch =
+                    |group: &GroupTruth| group.assigned.iter().any(|id| truth.acting_leaders(*id).next().is_some());
+                truth.group_is(name, can_fetch)
+            }),
+        }
+    }
+
+    pub(super) fn is_true_group_lag(&self, lagging: &GroupLagDiagnosis) -> bool {
+        let GroupLagDiagnosis { group, diagnosis, .. } = lagging;
+        let has_lag = lagging.lag > 0 && self.lately().spans_lag(lagging.lag, |truth| truth.group_lag(group));
+        let has_age = lagging.age().is_none_or(|age| self.was_age(group, None, age));
+
+        let mut verdicts = diagnosis.suspects.iter().map(|suspect| self.slows_group(group, suspect, diagnosis.cause));
+        let has_cause = if diagnosis.is_certain { verdicts.all(|slows| slows) } else { verdicts.any(|slows| slows) };
+        has_lag && has_age && has_cause
+    }
+
+    fn slows_group(&self, name: &str, suspect: &FaultSuspect, cause: DiagnosisCause) -> bool {
+        let lately = self.lately();
+        let was = |period: Period<'_>, holds: &dyn Fn(&Truth, &GroupTruth) -> bool| {
+            period.any(|truth| truth.group_is(name, |group| holds(truth, group)))
+        };
+        match (suspect, cause) {
+            (FaultSuspect::Quota { .. }, _) => lately.any(Truth::has_quotas),
+            (FaultSuspect::Transaction { .. }, _) => was(lately, &|truth, group| {
+                let mut leaders = group.positions.keys().flat_map(|id| truth.acting_leaders(*id));
+                leaders.any(|leader| leader.last_stable_offset < leader.high_watermark)
+            }),
+            (FaultSuspect::Partition { partition }, DiagnosisCause::HotPartition) => was(lately, &|truth, group| {
+                let lag = |id: &PartitionId| Some(truth.high_watermark(*id)?.end() - group.positions[id].start());
+                group.positions.keys().copied().max_by_key(lag) == truth.partition_id(partition)
+            }),
+            (FaultSuspect::Group { .. } | FaultSuspect::Client { .. }, _) => match cause {
+                DiagnosisCause::NoMember => was(lately, &|_, group| group.members == 0),
+                DiagnosisCause::Rebalances => {
+                    let period = self.history.last(REBALANCES_PERIOD_MS + self.tolerances.finding_ms);
+                    was(period, &|_, group| !group.is_stable)
+                }
+                DiagnosisCause::RecordsDeleted => was(lately, &|truth, group| {
+                    let mut positions = group.positions.iter();
+                    positions.any(|(id, at)| truth.acting_leaders(*id).any(|leader| leader.log_start > *at.start()))
+                }),
+                DiagnosisCause::StuckConsumer => self.now().group_is(name, |group| {
+                    group.positions.keys().any(|id| self.had_no_commit(name, *id, STUCK_AFTER_MS))
+                }),
+                // What a consumer does with its records is its own matter, so any consumer with a lag can be too slow.
+                _ => true,
+            },
+            _ => self.is_at_fault(suspect, cause),
+        }
+    }
+
+    /// Whether a group's position has lately stayed the same for about this long, while records waited.
+    fn had_no_commit(&self, name: &str, id: PartitionId, duration_ms: u64) -> bool {
+        let position = |truth: &Truth| truth.groups.get(name)?.positions.get(&id).map(|at| *at.start());
+        self.lately().any(|last| {
+            let has_records = last.high_watermark(id).is_some_and(|end| *end.end() > position(last).unwrap_or(0));
+            let from_ms = last.at_ms.checked_sub(duration_ms.saturating_sub(AGE_STEP_MS));
+            let is_unchanged =
+                |from_ms| self.history.period(from_ms, last.at_ms).all(|one| position(one) == position(last));
+            has_records && from_ms.is_some_and(is_unchanged)
+        })
+    }
+
+    pub(super) fn is_true_commit_beyond_log_end(&self, shown: &CommitBeyondLogEnd) -> bool {
+        let has_commit = |one: PartitionTruth<'_>| one.committed_by(&shown.group) == Some(shown.committed);
+        let leader_end = |one: PartitionTruth<'_>| one.leader_state().map(|leader| leader.log_end..=leader.log_end);
+        self.was(&shown.partition, |one| has_commit(one) && one.has_commit_beyond_end(&shown.group))
+            && self
+                .lately()
+                .spans(shown.log_end, |truth| truth.partition(&shown.partition).into_iter().filter_map(leader_end))
+    }
+
+    pub(super) fn is_true_stuck_group(&self, stuck: &StuckGroup) -> bool {
+        let Some(id) = self.now().partition_id(&stuck.partition) else { return false };
+        let is_read = self.lately().any(|truth| truth.group_is(&stuck.name, |group| group.assigned.contains(&id)));
+        is_read
+            && self.had_no_commit(&stuck.name, id, stuck.stalled_ms)
+            && self.has_waiting_records(&stuck.name, stuck.behind)
+    }
+
+    /// Whether at least so many records wait for a commit in the partitions that a group reads.
+    pub(super) fn has_waiting_records(&self, name: &str, records: u64) -> bool {
+        let waiting = |truth: &Truth, group: &GroupTruth| -> i64 {
+            let lag = |id: &PartitionId| {
+                let position = group.positions.get(id).map_or(0, |position| *position.start());
+                truth.high_watermark(*id).map_or(0, |end| (end.end() - position).max(0))
+            };
+            let uncommitted = group.assigned.iter().filter(|id| !group.positions.contains_key(id));
+            group.positions.keys().chain(uncommitted).map(lag).sum()
+        };
+        let has_enough = |truth: &Truth| truth.group_is(name, |group| waiting(truth, group) >= records.cast_signed());
+        records > 0 && self.lately().any(has_enough)
+    }
+}

@@ -1,0 +1,319 @@
+//! Judges the values of brokers, partitions and replicas: the cards, the rows, and the details of a partition.
+//!
+//! Not here: whether a predicted truncation happens (`predictions`), and the cells of the scene (`scene`).
+
+use super::console::ConsoleOutput;
+use super::findings::{
+    has_uncommitted, is_leaderless, is_out_of_service, is_stale_leader, may_get_no_answer_from_controller,
+};
+use super::history::{LagBounds, Period};
+use super::judge::{Judge, is_true_count};
+use super::truth::{PartitionTruth, Truth};
+use crate::world::SimProcessState;
+use kafkarium_engine::observe::{EventKind, ReplicaRole};
+use kafkarium_faults::BrokerExit;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::{
+    BrokerState, ClusterView, InSyncCount, PartitionDetailView, PartitionName, PartitionRow, QuorumRoleView,
+    ReplicaSyncStatus,
+};
+use std::fmt;
+
+/// A replica as a row or the details show it.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ShownReplica<'a> {
+    pub(super) partition: &'a PartitionName,
+    pub(super) broker: BrokerId,
+    role: ReplicaSyncStatus,
+    pub(super) log_end: Option<i64>,
+    behind: u64,
+    /// The offset from which on it will drop its records.
+    pub(super) diverges_at: Option<i64>,
+}
+
+impl fmt::Display for ShownReplica<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} on {}", self.partition, self.broker)
+    }
+}
+
+fn partition_rows(view: &ClusterView) -> impl Iterator<Item = &PartitionRow> {
+    view.rows.rows.iter().filter(|row| !row.name.is_all_of_topic())
+}
+
+fn partition_details(view: &ClusterView) -> impl Iterator<Item = &PartitionDetailView> {
+    let of_scene = view.scene.iter().flat_map(|scene| &scene.partitions).map(|(partition, _)| partition);
+    view.partition_detail.as_deref().into_iter().chain(of_scene)
+}
+
+/// Every replica on the screen.
+pub(super) fn shown_replicas(view: &ClusterView) -> Vec<ShownReplica<'_>> {
+    let mut shown = Vec::new();
+    for row in partition_rows(view) {
+        shown.extend(row.replicas.iter().map(|replica| ShownReplica {
+            partition: &row.name,
+            broker: replica.broker,
+            role: replica.role,
+            log_end: replica.log_end,
+            behind: replica.behind,
+            diverges_at:
+                replica.log_end.filter(|_| replica.to_truncate > 0).map(|end| end - replica.to_truncate.cast_signed()),
+        }));
+    }
+    for detail in partition_details(view) {
+        shown.extend(detail.replicas.iter().map(|replica| ShownReplica {
+            partition: &detail.name,
+            broker: replica.broker,
+            role: replica.role,
+            log_end: replica.log_end,
+            behind: replica.behind,
+            diverges_at: replica.diverges_at,
+        }));
+    }
+    shown
+}
+
+impl Judge<'_> {
+    pub(super) fn judge_nodes(&mut self, view: &ClusterView) {
+        let period = self.just_now();
+        for card in view.nodes() {
+            self.check("broker state", card.id, &card.state, self.was_in_state(period, card.id, &card.state));
+            if card.quorum == QuorumRoleView::Controller {
+                let leads_quorum = period.any(|truth| truth.node_is(card.id, |node| node.leads_quorum));
+                self.check("controller", card.id, card.quorum, leads_quorum);
+            }
+        }
+        for id in self.now().brokers() {
+            let serves = |truth: &Truth| truth.is_observable(id) && !truth.fencing(id).any(|fenced| fenced);
+            self.require("missing broker", id, view.node(id).is_some(), serves);
+        }
+    }
+
+    pub(super) fn was_in_state(&self, period: Period<'_>, id: BrokerId, state: &BrokerState) -> bool {
+        let is_hosted = self.tolerances.is_hosted;
+        period.any(|truth| {
+            let Some(node) = truth.nodes.get(&id) else { return false };
+            let has_ended = |how| node.power == SimProcessState::Off && node.last_exit == how;
+            let may_be_fenced = truth.fencing(id).any(|fenced| fenced);
+            match state {
+                BrokerState::Running if node.is_dedicated_controller => truth.runs(id),
+                BrokerState::Running => truth.is_observable(id) && truth.fencing(id).any(|fenced| !fenced),
+                // An attached console says that such a broker has not answered yet.
+                BrokerState::Starting => (truth.runs(id) || !is_hosted) && !truth.is_observable(id),
+                BrokerState::Fenced => truth.runs(id) && may_be_fenced,
+                BrokerState::Stopping => node.is_stopping,
+                BrokerState::Suspended => node.power == SimProcessState::Suspended,
+                BrokerState::Stopped => has_ended(BrokerExit::Stopped),
+                BrokerState::Killed => has_ended(BrokerExit::Killed),
+                BrokerState::PowerLost => has_ended(BrokerExit::PowerLost),
+                BrokerState::Crashed { .. } => has_ended(BrokerExit::Crashed),
+                BrokerState::Silent { .. } => !is_hosted && is_silent(truth, id),
+            }
+        })
+    }
+
+    pub(super) fn judge_partitions(&mut self, output: &ConsoleOutput) {
+        let view = &output.view;
+        let lacks_leader = self.lacks_answering_leader();
+        self.judge_totals(view, &lacks_leader);
+        if output.request.row_count > 0 {
+            self.require("missing rows", "the table", !view.rows.rows.is_empty(), |truth| {
+                truth.partition_names().iter().any(|name| truth.must_be(name, |one| !is_leaderless(one)))
+            });
+        }
+
+        for row in view.rows.rows.iter().filter(|row| row.summary.is_some() || !row.name.is_all_of_topic()) {
+            self.judge_in_sync_count(&row.name, row.in_sync());
+        }
+        for row in partition_rows(view) {
+            let is_leader = |one: PartitionTruth<'_>| match row.leader {
+                Some(_) => one.serving_leader() == row.leader,
+                None => lacks_leader(one),
+            };
+            self.check_partition("leader", &row.name, row.leader, is_leader);
+            self.judge_isr(&row.name, &row.isr);
+            self.judge_high_watermark(&row.name, row.high_watermark, row.leader.is_none());
+        }
+        for detail in partition_details(view) {
+            self.check_partition("leader", &detail.name, detail.leader, |one| one.leader == detail.leader);
+            self.judge_isr(&detail.name, &detail.isr);
+            self.judge_in_sync_count(&detail.name, detail.in_sync());
+            let is_led = detail.leader_replica().is_some_and(|replica| replica.role == ReplicaSyncStatus::Leader);
+            self.judge_high_watermark(&detail.name, detail.high_watermark, !is_led);
+            self.judge_past_truncation(detail);
+        }
+        for replica in shown_replicas(view) {
+            self.judge_replica(replica);
+        }
+    }
+
+    fn check_partition(
+        &mut self,
+        kind: &'static str,
+        name: &PartitionName,
+        shown: impl fmt::Debug,
+        holds: impl Fn(PartitionTruth<'_>) -> bool,
+    ) {
+        self.check(kind, name, shown, self.just_now().any(|truth| truth.may_be(name, &holds)));
+    }
+
+    fn judge_totals(&mut self, view: &ClusterView, lacks_leader: &dyn Fn(PartitionTruth<'_>) -> bool) {
+        type Counts<'a> = &'a dyn Fn(PartitionTruth<'_>) -> bool;
+        let totals = view.totals;
+        let is_whole: Counts = &|one| one.serving_leader().is_some() && !one.state.is_under_replicated();
+        let counts: [(&str, u32, Counts, Counts); 5] = [
+            ("all", totals.partitions, &|_| true, &|_| true),
+            ("without a leader", totals.no_leader, lacks_leader, &is_leaderless),
+            ("stalled", totals.stalled, &has_uncommitted, &|_| false),
+            ("under-replicated", totals.missing_copy, &|one| one.lacks_replica(), &|_| false),
+            ("in sync", totals.all_in_sync, is_whole, &|_| false),
+        ];
+        for (subject, shown, may_count, must_count) in counts {
+            let is_true = is_true_count(self.just_now(), shown, |_| true, may_count, must_count);
+            self.check("count of partitions", subject, shown, is_true);
+        }
+    }
+
+    fn judge_isr(&mut self, name: &PartitionName, isr: &[BrokerId]) {
+        let is_same = |one: PartitionTruth<'_>| {
+            one.state.isr.len() == isr.len() && isr.iter().all(|id| one.state.isr.contains(id))
+        };
+        self.check_partition("ISR", name, isr, is_same);
+    }
+
+    /// Judges the count of a partition, or of that partition of a topic which lacks the most.
+    fn judge_in_sync_count(&mut self, name: &PartitionName, shown: InSyncCount) {
+        let size = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
+        let bounds = |one: PartitionTruth<'_>| {
+            let members = || one.state.isr.iter().copied();
+            let serving = members().filter(|id| one.truth.is_observable(*id) && !is_out_of_service(one.truth, *id));
+            size(serving.count())..=size(members().filter(|id| one.truth.is_observable(*id)).count())
+        };
+        let of_versions = |truth: &Truth| -> Vec<_> {
+            if !name.is_all_of_topic() {
+                return truth.partition(name).into_iter().map(bounds).collect();
+            }
+            let names = truth.partition_names().into_iter().filter(|one| one.topic == name.topic);
+            let all: Vec<_> = names.flat_map(|one| truth.partition(&one)).collect();
+            let lacks = |one: &PartitionTruth<'_>, in_sync: i64| size(one.state.replicas.len()) - in_sync;
+            let worst = all.iter().map(|one| lacks(one, *bounds(*one).end())).max().unwrap_or(0);
+            let has_versions = truth.has_several_versions();
+            let may_be_worst = |one: &&PartitionTruth<'_>| has_versions || lacks(one, *bounds(**one).start()) >= worst;
+            all.iter().filter(may_be_worst).copied().map(bounds).collect()
+        };
+        self.check("count in sync", name, shown, self.just_now().spans(size(shown.running), of_versions));
+    }
+
+    /// Without a leader, the screens show the last known high watermark.
+    fn judge_high_watermark(&mut self, name: &PartitionName, shown: Option<i64>, is_old: bool) {
+        let is_known = |one: PartitionTruth<'_>| !is_leaderless(one) && one.leader_state().is_some();
+        self.require("missing high watermark", name, shown.is_some(), |truth| truth.must_be(name, is_known));
+        let Some(shown) = shown else { return };
+
+        let period = if is_old { self.ever() } else { self.just_now() };
+        let bounds = |one: PartitionTruth<'_>| {
+            let of_leader = one.leader_state().map(|leader| leader.high_watermark..=leader.high_watermark);
+            one.truth.high_watermark(one.id).into_iter().chain(of_leader)
+        };
+        let is_true = period.spans(shown, |truth| truth.partition(name).into_iter().flat_map(bounds));
+        self.check("high watermark", name, shown, is_true);
+    }
+
+    fn judge_past_truncation(&mut self, detail: &PartitionDetailView) {
+        let Some(shown) = detail.truncation.as_ref().filter(|truncation| truncation.at_ms.is_some()) else { return };
+        let has_happened = self.history.events.iter().any(|event| {
+            let EventKind::Truncated { from, to, .. } = event.kind else { return false };
+            (event.reporter, from, to) == (shown.broker, shown.from, shown.to)
+        });
+        self.check("past truncation", &detail.name, shown, has_happened);
+    }
+
+    fn judge_replica(&mut self, replica: ShownReplica<'_>) {
+        let ShownReplica { partition: name, broker, .. } = replica;
+        let period = self.just_now();
+        let is_hosted = self.tolerances.is_hosted;
+        let has_role = period.any(|truth| truth.may_be(name, |one| has_role(one, broker, replica.role, is_hosted)));
+        self.check("replica state", replica, replica.role, has_role);
+
+        let is_readable = |one: PartitionTruth<'_>| {
+            one.truth.is_observable(broker) && one.replica(broker).is_some_and(|own| own.state.is_some())
+        };
+        self.require("missing log end", replica, replica.log_end.is_some(), |truth| truth.must_be(name, is_readable));
+        let Some(log_end) = replica.log_end else { return };
+
+        // Beside the mark of a silent broker, the log end is its last known one. A hosted console reads the disk.
+        let is_silent = matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
+        let period = if is_silent && !is_hosted { self.ever() } else { period };
+        let end = |one: PartitionTruth<'_>| one.replica(broker).map(|own| own.log_end..=own.log_end);
+        let is_true = period.spans(log_end, |truth| truth.partition(name).into_iter().filter_map(end));
+        self.check("log end", replica, log_end, is_true);
+
+        let bounds = |one: PartitionTruth<'_>| lag_bounds(one, broker, is_hosted);
+        let is_true = period.spans_lag(replica.behind, |truth| truth.partition(name).into_iter().filter_map(bounds));
+        self.check("replica lag", replica, replica.behind, is_true);
+
+        self.judge_divergence(replica, log_end);
+    }
+
+    fn judge_divergence(&mut self, replica: ShownReplica<'_>, log_end: i64) {
+        let ShownReplica { partition: name, broker, .. } = replica;
+        let own_end = |one: PartitionTruth<'_>| one.replica(broker).map(|own| own.log_end);
+        if self.tolerances.is_hosted {
+            let diverges = |one: PartitionTruth<'_>| {
+                one.leader_state().is_some() && one.shared_end(broker).map(|shared| *shared.end()) < own_end(one)
+            };
+            let is_shown = replica.diverges_at.is_some();
+            self.require("missing divergence", replica, is_shown, |truth| truth.must_be(name, diverges));
+        }
+
+        let Some(offset) = replica.diverges_at else { return };
+        let diverges_there = |one: PartitionTruth<'_>| {
+            one.shared_end(broker).is_some_and(|shared| shared.contains(&offset)) && own_end(one) > Some(offset)
+        };
+        let is_true = self.just_now().any(|truth| truth.may_be(name, diverges_there));
+        self.check("divergence", replica, offset..log_end, is_true);
+    }
+}
+
+/// Whether an attached console hears nothing of a node.
+pub(super) fn is_silent(truth: &Truth, id: BrokerId) -> bool {
+    if truth.node_is(id, |node| node.is_dedicated_controller) {
+        // Only the active controller reports it.
+        let is_cut_off = truth.controller.is_some_and(|controller| truth.is_link_faulty(controller, id));
+        return !truth.runs(id) || is_cut_off || may_get_no_answer_from_controller(truth);
+    }
+    // The metadata has no address of a fenced broker.
+    !truth.is_observable(id) || truth.fencing(id).any(|fenced| fenced)
+}
+
+fn has_role(partition: PartitionTruth<'_>, broker: BrokerId, role: ReplicaSyncStatus, is_hosted: bool) -> bool {
+    let truth = partition.truth;
+    let has_power = |power| truth.node_is(broker, |node| node.power == power);
+    let is_dead = if is_hosted { has_power(SimProcessState::Off) } else { is_silent(truth, broker) };
+    let is_in_isr = partition.state.isr.contains(&broker);
+    match role {
+        ReplicaSyncStatus::Leader => partition.serving_leader() == Some(broker),
+        ReplicaSyncStatus::InSync => is_in_isr && truth.runs(broker),
+        ReplicaSyncStatus::OutOfSync => partition.is_out_of_sync(broker),
+        ReplicaSyncStatus::CatchingUp => partition.is_out_of_sync(broker) && partition.fetches(broker),
+        ReplicaSyncStatus::Truncating => partition.acting(broker, ReplicaRole::Truncating).is_some(),
+        ReplicaSyncStatus::Dead => is_dead,
+        ReplicaSyncStatus::LastComplete => is_dead && (is_in_isr || partition.state.elr.contains(&broker)),
+        ReplicaSyncStatus::Starting => (truth.runs(broker) || !is_hosted) && !truth.is_observable(broker),
+        ReplicaSyncStatus::StaleLeader => is_stale_leader(partition, broker),
+        ReplicaSyncStatus::Suspended => has_power(SimProcessState::Suspended),
+    }
+}
+
+/// From the records that a replica shares with the leader to the leader's log end, or to the highest one while there is no leader.
+fn lag_bounds(partition: PartitionTruth<'_>, broker: BrokerId, is_hosted: bool) -> Option<LagBounds> {
+    let end = match partition.leader {
+        Some(leader) => partition.replica(leader)?.log_end,
+        None => partition.truth.highest_log_end(partition.id),
+    };
+    let shared = partition.shared_end(broker)?;
+
+    // A client cannot read the epochs of a follower, and compares only the log ends.
+    let highest = if is_hosted { *shared.end() } else { partition.replica(broker)?.log_end };
+    Some(LagBounds { position: *shared.start()..=highest, end: end..=end })
+}

@@ -1,0 +1,195 @@
+//! Judges the times of events: on the timeline, and in the steps of an explanation.
+//!
+//! Not here: events that change nothing in the cluster's health, such as a mark or a new setting.
+
+use super::findings::{has_uncommitted, is_out_of_service, may_get_no_answer_from_controller};
+use super::history::{PastEvent, Period};
+use super::judge::Judge;
+use super::replicas::is_silent;
+use super::truth::Truth;
+use crate::world::SimProcessState;
+use kafkarium_engine::observe::{EventKind, QuorumRole};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::{ClusterView, PartitionName, TimelineEvent, TimelineEventKind as Kind};
+use std::ops::RangeInclusive;
+
+/// How far the time of an event may be off, in milliseconds: brokers report their state ten times a second, and messages take time.
+const PRECISION_MS: u64 = 300;
+
+/// What a console says has happened.
+#[derive(Debug)]
+struct ShownEvent<'a> {
+    kind: Kind,
+    broker: Option<BrokerId>,
+    partition: Option<&'a PartitionName>,
+    /// It happened in this range, in milliseconds.
+    time_ms: RangeInclusive<u64>,
+}
+
+impl Judge<'_> {
+    pub(super) fn judge_times(&mut self, view: &ClusterView) {
+        for event in &view.timeline.events {
+            if self.verdicts.judged_events.insert(event.id) {
+                let time_ms = self.time_range(event.since_ms, event.at_ms);
+                let shown =
+                    ShownEvent { kind: event.kind, broker: event.broker, partition: event.partition.as_ref(), time_ms };
+                self.judge_time("time of an event", &event.text, &shown);
+            }
+        }
+        self.judge_outages(&view.timeline.events);
+
+        // A step at the present time describes a state, and its kind only chooses a symbol.
+        let steps = view.explanation.iter().flat_map(|explanation| &explanation.steps);
+        for step in steps.filter(|step| !step.expected && step.at_ms < view.at_ms) {
+            // An attached console has the start of the range only in the text. The timeline has it for the same event.
+            let time_ms = self.time_range((!self.tolerances.is_hosted).then_some(0), step.at_ms);
+            let shown = ShownEvent { kind: step.kind, broker: None, partition: None, time_ms };
+            // The same symbol stands for a committed offset that does not move.
+            let has_lag = |truth: &Truth| {
+                let mut lags = truth.groups.keys().filter_map(|name| truth.group_lag(name));
+                lags.any(|lag| lag.end.end() > lag.position.start())
+            };
+            let then = self.history.period(*shown.time_ms.start(), *shown.time_ms.end());
+            if step.kind != Kind::HighWatermarkStalled || !then.any(has_lag) {
+                self.judge_time("time in an explanation", &step.text, &shown);
+            }
+        }
+    }
+
+    /// Without a start of its own, the time of an attached console is when it noticed the event.
+    fn time_range(&self, since_ms: Option<u64>, at_ms: u64) -> RangeInclusive<u64> {
+        let delay_ms = if self.tolerances.is_hosted { 0 } else { self.tolerances.finding_ms };
+        since_ms.unwrap_or(at_ms.saturating_sub(delay_ms)).saturating_sub(PRECISION_MS)..=at_ms + PRECISION_MS
+    }
+
+    fn judge_time(&mut self, kind: &'static str, text: &str, shown: &ShownEvent<'_>) {
+        if let Some(has_happened) = self.has_happened(shown) {
+            self.check(kind, text, shown, has_happened);
+        }
+    }
+
+    /// A broker has an ongoing outage on the timeline exactly while it is down.
+    fn judge_outages(&mut self, events: &[TimelineEvent]) {
+        let is_outage = |event: &&TimelineEvent| {
+            event.ongoing && matches!(event.kind, Kind::BrokerDied | Kind::BrokerStopped | Kind::Suspended)
+        };
+        let is_hosted = self.tolerances.is_hosted;
+        for &id in self.now().nodes.keys() {
+            let outage = events.iter().filter(is_outage).find(|event| event.broker == Some(id));
+            if let Some(outage) = outage {
+                let is_down = |truth: &Truth| if is_hosted { !truth.runs(id) } else { is_silent(truth, id) };
+                self.check("ongoing outage", id, &outage.text, self.just_now().any(is_down));
+            }
+            self.require("missing outage", id, outage.is_some(), |truth| is_hosted && !truth.runs(id));
+        }
+    }
+
+    /// `None` for the kinds that say nothing about the cluster's health.
+    fn has_happened(&self, shown: &ShownEvent<'_>) -> Option<bool> {
+        let (from_ms, until_ms) = shown.time_ms.clone().into_inner();
+        let then = self.history.period(from_ms, until_ms);
+        let is_hosted = self.tolerances.is_hosted;
+        let is_meant = |id: BrokerId| shown.broker.is_none_or(|broker| broker == id);
+        let node_was = |holds: &dyn Fn(&Truth, BrokerId) -> bool| {
+            then.any(|truth| truth.nodes.keys().any(|id| is_meant(*id) && holds(truth, *id)))
+        };
+        let has_exit =
+            || self.history.exits.iter().any(|exit| is_meant(exit.node) && shown.time_ms.contains(&exit.at_ms));
+
+        // A fault is measured by its effects, which come later. It is never dated before it began.
+        let until_then = self.history.period(from_ms.saturating_sub(self.tolerances.finding_ms), until_ms);
+        Some(match shown.kind {
+            // Without a broker, it is about a consumer that a command has slowed down.
+            Kind::Suspended | Kind::Resumed if shown.broker.is_none() => return None,
+            Kind::BrokerDied if !is_hosted => node_was(&is_silent),
+            Kind::BrokerUp if !is_hosted => node_was(&|truth, id| truth.runs(id)),
+            Kind::BrokerUp => {
+                then.any(|last| {
+                    // A broker that resumes before it is fenced is up without any event.
+                    let was_out =
+                        |id: BrokerId| then.any(|truth| truth.at_ms < last.at_ms && is_out_of_service(truth, id));
+                    last.nodes.keys().any(|id| is_meant(*id) && !is_out_of_service(last, *id) && was_out(*id))
+                }) || self.has_event(shown)
+            }
+            // A group is also said to be stable or empty since the console first saw it.
+            Kind::GroupStable => {
+                then.any(|truth| truth.groups.values().any(|group| group.is_stable || group.members == 0))
+            }
+            Kind::BrokerDied => has_exit(),
+            Kind::BrokerStopped => has_exit() || node_was(&|truth, id| truth.nodes[&id].is_stopping),
+            Kind::BrokerStarting | Kind::Resumed => {
+                node_was(&|truth, id| truth.nodes[&id].power != SimProcessState::Off)
+            }
+            Kind::Suspended => node_was(&|truth, id| truth.nodes[&id].power == SimProcessState::Suspended),
+            Kind::LinkCut | Kind::LinkSlow | Kind::LinkLossy => until_then.any(Truth::has_faulty_link),
+            Kind::DiskSlow => until_then.any(|truth| truth.nodes.values().any(|node| node.has_faulty_disk)),
+            Kind::ControllerLost if is_hosted => then.any(|truth| !truth.has_working_quorum()),
+            Kind::ControllerLost => then.any(may_get_no_answer_from_controller),
+            Kind::HighWatermarkStalled => then.any(|truth| {
+                let mut names = truth.partition_names().into_iter();
+                names.any(|name| shown.partition.is_none_or(|one| *one == name) && truth.may_be(&name, has_uncommitted))
+            }),
+            // An election has two times: that of the decision, and that of its commit.
+            Kind::LeaderElected => self.has_event(shown) || commits_election(then, shown),
+            Kind::Fenced
+            | Kind::LeaderLost
+            | Kind::ControllerElected
+            | Kind::CandidateStands
+            | Kind::IsrShrunk
+            | Kind::IsrExpanded
+            | Kind::Truncated => self.has_event(shown),
+            _ => return None,
+        })
+    }
+
+    /// Whether a broker has reported such an event at that time.
+    fn has_event(&self, shown: &ShownEvent<'_>) -> bool {
+        let is_meant = |id: BrokerId| shown.broker.is_none_or(|broker| broker == id);
+        let is_named = |id: PartitionId| {
+            shown.partition.is_none_or(|name| self.ever().any(|truth| truth.may_be(name, |one| one.id == id)))
+        };
+
+        let events = self.history.events.iter().filter(|event| shown.time_ms.contains(&event.at_ms));
+        events.filter_map(describe).any(|event| {
+            event.kind == shown.kind && event.broker.is_none_or(is_meant) && event.partition.is_none_or(is_named)
+        })
+    }
+}
+
+/// Whether the metadata has a new leader at the end of a period.
+fn commits_election(period: Period<'_>, shown: &ShownEvent<'_>) -> bool {
+    let (Some(last), Some(first)) = (period.samples().next(), period.samples().last()) else { return false };
+    let mut names = last.partition_names().into_iter().filter(|name| shown.partition.is_none_or(|one| one == name));
+    names.any(|name| {
+        let before = first.partition(&name).first().map(|one| one.state);
+        let after = last.partition(&name).first().map(|one| one.state);
+        before.zip(after).is_some_and(|(before, after)| {
+            let is_meant = after.leader.is_some_and(|leader| shown.broker.is_none_or(|broker| broker == leader));
+            after.leader_epoch > before.leader_epoch && is_meant
+        })
+    })
+}
+
+/// An event of a broker in the terms of the timeline.
+struct TrueEvent {
+    kind: Kind,
+    broker: Option<BrokerId>,
+    partition: Option<PartitionId>,
+}
+
+fn describe(event: &PastEvent) -> Option<TrueEvent> {
+    let reporter = Some(event.reporter);
+    let (kind, broker, partition) = match event.kind {
+        EventKind::BrokerUnfenced { broker } => (Kind::BrokerUp, Some(broker), None),
+        EventKind::BrokerFenced { broker, .. } => (Kind::Fenced, Some(broker), None),
+        EventKind::LeaderElected { partition, leader: None, .. } => (Kind::LeaderLost, None, Some(partition)),
+        EventKind::LeaderElected { partition, leader, .. } => (Kind::LeaderElected, leader, Some(partition)),
+        EventKind::QuorumRole { to: QuorumRole::Leader, .. } => (Kind::ControllerElected, reporter, None),
+        EventKind::QuorumRole { to: QuorumRole::Candidate, .. } => (Kind::CandidateStands, reporter, None),
+        EventKind::IsrChanged { partition, shrunk: true, .. } => (Kind::IsrShrunk, None, Some(partition)),
+        EventKind::IsrChanged { partition, .. } => (Kind::IsrExpanded, None, Some(partition)),
+        EventKind::Truncated { partition, .. } => (Kind::Truncated, reporter, Some(partition)),
+        _ => return None,
+    };
+    Some(TrueEvent { kind, broker, partition })
+}
