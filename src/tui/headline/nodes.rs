@@ -171,7 +171,8 @@ pub(super) fn failover_headline(shown: ShownFinding<'_>, outage: &OutageSummary)
         Some(leaderless) if short.get(1).is_none_or(|(tone, _)| *tone != HeadlineTextTone::Bad) => {
             short = vec![symptom_span(leaderless)]
         }
-        None if short.len() == 1 => {
+        None => {
+            short.truncate(1);
             let new_leaders = pluralize(u64::from(outage.elected), "new leader");
             short.push(plain_span(format!(" {new_leaders}{}.", if is_lossless { ", nothing lost" } else { "" })));
         }
