@@ -128,7 +128,10 @@ fn records_that_only_the_leader_has_have_a_cell_of_their_own_at_every_scale() {
         for width in 40..132 {
             let scene = Scene::new(&view, &options, Rect::new(0, 0, width, 14));
             let count = |broker: i32, wanted: SceneSymbol| {
-                let is_wanted = |shape: &&SceneShape| matches!(shape, SceneShape::Symbol { symbol, log: Some(log), .. } if *symbol == wanted && log.broker == BrokerId(broker));
+                let is_wanted = |shape: &&SceneShape| {
+                    let SceneShape::Symbol { symbol, log: Some(log), .. } = shape else { return false };
+                    *symbol == wanted && log.broker == BrokerId(broker)
+                };
                 scene.shapes.iter().filter(is_wanted).count()
             };
             let context = format!("{rate}/s in {width} columns");
