@@ -14,9 +14,6 @@ use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// The longest time from the commit of a closing consumer until it leaves its group, and until its process ends.
-const LEAVE_DELAY_MS: u64 = 2_000;
-const EXIT_DELAY_MS: u64 = 6_000;
 /// A commit this long after a write without a response may follow a timeout of the service.
 const TIMEOUT_MIN_MS: u64 = 900;
 
@@ -81,20 +78,15 @@ impl<'a> Diagnosis<'a> {
         let has_waited = first_write
             .is_some_and(|write| write.outcome == WriteOutcome::Held && write.at_ms + TIMEOUT_MIN_MS <= commit.at_ms);
 
+        // The order of events decides and not their times, because a busy machine stretches a shutdown.
         let next_interruption = interruptions.iter().find(|(at_ms, _)| *at_ms >= commit.at_ms);
-        let ends_at_once = next_interruption.is_some_and(|(end_ms, how)| {
-            let has_continued = traffic.output_writes().any(|write| !commit.follows(write) && write.at_ms <= *end_ms);
-            matches!(how, Interruption::Exited(_)) && *end_ms <= commit.at_ms + EXIT_DELAY_MS && !has_continued
-        });
-        let has_left =
-            traffic.leaves.iter().any(|at_ms| (commit.at_ms..=commit.at_ms + LEAVE_DELAY_MS).contains(at_ms));
-
-        match (ends_at_once, has_left) {
-            (true, true) => CommitTiming::AtClose,
-            (true, false) => CommitTiming::BeforeExit,
-            (false, _) if has_waited => CommitTiming::AfterWait,
-            (false, _) => CommitTiming::Other,
+        if let Some((end_ms, Interruption::Exited(_))) = next_interruption
+            && !traffic.output_writes().any(|write| !commit.follows(write) && write.at_ms <= *end_ms)
+        {
+            let has_left = traffic.leaves.iter().any(|at_ms| (commit.at_ms..=*end_ms).contains(at_ms));
+            return if has_left { CommitTiming::AtClose } else { CommitTiming::BeforeExit };
         }
+        if has_waited { CommitTiming::AfterWait } else { CommitTiming::Other }
     }
 
     /// Whether an acknowledged write has the sequence number that an earlier write had for another input.
