@@ -173,9 +173,16 @@ pub(super) fn alter_and_compare(
     deleted: &[String],
     transport: &mut dyn Transport,
 ) -> Result<AlterOutcome, AdminError> {
+    let requested_count = set.len() + deleted.len();
+    if !transport.reports_changes() {
+        // The reply goes only into the trace of a simulated run, whose hash depends on this text.
+        with_retries(transport, |transport| alter_entity(entity, set, deleted, transport))?;
+        let text = format!("{} changed", format_counted_noun(requested_count, "setting"));
+        return Ok(AlterOutcome { changed_count: None, text });
+    }
+
     // Before the retries, because an attempt without a response may have changed them. A user may lack the right to read them.
-    let before = if transport.reports_changes() { fetch_settings(entity, transport).ok() } else { None };
-    let before = before.map(|settings| EarlierSettings::new(entity, settings));
+    let before = fetch_settings(entity, transport).ok().map(|settings| EarlierSettings::new(entity, settings));
     if let Some(reason) = before.as_ref().and_then(|before| deleted.iter().find_map(|key| before.refuse_unknown(key))) {
         return Err(AdminError::new(format!("{entity} has {reason}")));
     }
@@ -183,7 +190,6 @@ pub(super) fn alter_and_compare(
     // Also if nothing seems to change: the broker that has answered may lag behind the controller.
     with_retries(transport, |transport| alter_entity(entity, set, deleted, transport))?;
 
-    let requested_count = set.len() + deleted.len();
     let Some(before) = before else {
         let text =
             format!("{} applied; the earlier values are unknown", format_counted_noun(requested_count, "setting"));

@@ -164,13 +164,12 @@ fn broker_list_reply(brokers: &[BrokerListCommandRow]) -> Reply {
     let line = |broker: &BrokerListCommandRow| {
         let BrokerListCommandRow { id, port, leaders, .. } = broker;
         let rack = broker.rack.as_ref().map(|rack| format!("rack {rack:<4}  ")).unwrap_or_default();
-        let port = if *port == 0 { String::new() } else { format!("port {port:<5}  ") };
-        format!("{id:>2}  {port}{rack}leads {leaders:<4}  {}", broker.state.description())
+        format!("{id:>2}  port {port:<5}  {rack}leads {leaders:<4}  {}", broker.state.description())
     };
     let data = |broker: &BrokerListCommandRow| {
         let reason = if let BrokerState::Crashed { message } = &broker.state { Some(message) } else { None };
         json!({
-            "broker": broker.id.0, "port": (broker.port != 0).then_some(broker.port), "state": broker.state.name(), "reason": reason,
+            "broker": broker.id.0, "port": broker.port, "state": broker.state.name(), "reason": reason,
             "leaders": broker.leaders, "replicas": broker.replicas, "rack": broker.rack,
         })
     };

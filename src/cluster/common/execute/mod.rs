@@ -73,7 +73,7 @@ pub enum BrokerStopMode {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerListCommandRow {
     pub id: BrokerId,
-    /// Where it listens; 0 for a simulated broker and a dedicated controller, which have no port.
+    /// Where it listens.
     pub port: u16,
     pub state: BrokerState,
     /// How many partitions it leads.

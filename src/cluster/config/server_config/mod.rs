@@ -6,7 +6,7 @@
 //! Invariants: each setting but those for ZooKeeper is applied, listed as one without effect, or refused. One error has all refusals. No message
 //! contains a value that may be secret.
 //!
-//! Not here: the meaning of the settings that the engine reads (`engine/controller/static_config.rs`).
+//! Not here: the meaning of the settings that the engine reads (`base/static_config.rs`).
 
 mod files;
 mod listeners;

@@ -1,9 +1,9 @@
 //! [`RunLink`]: the part of an address after `#`, which names a simulated run and a moment of it.
 //!
 //! ```text
-//! v=0.1.0-r3&lesson=leader-failover&page=4
-//! v=0.1.0-r3&incident=checkout-timeouts&seed=7&input=12.5_20113+hint&input=20_31007+%3Astart+2&screen=groups
-//! v=0.1.0-r3&seed=7&brokers=3&do=0+demo&do=5.25_9114+kill+2&at=8_14302
+//! v=0.1.0-r4&lesson=leader-failover&page=4
+//! v=0.1.0-r4&incident=checkout-timeouts&seed=7&input=12.5_20113+hint&input=20_31007+%3Astart+2&screen=groups
+//! v=0.1.0-r4&seed=7&brokers=3&do=0+demo&do=5.25_9114+kill+2&at=8_14302
 //! ```
 //! A time is in virtual seconds. The number after `_` is the step, which orders the events of one instant.
 //!
@@ -24,8 +24,8 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// The version of the program, and the revision of its runs. Raise the revision when the pinned hashes change.
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-r3");
+/// The version of the program, and the revision of its runs. Raise the revision when the pinned hashes change, or a command sends other requests.
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "-r4");
 /// The longest link, in bytes.
 const BYTES_MAX: usize = 16 << 10;
 /// The latest moment of a link, and the longest time of a command in it.
@@ -442,14 +442,14 @@ mod tests {
             ("seed=1&input=1+hint", "`input` does not belong"),
             ("incident=checkout-times-out&input=1+leave", "write a time and an input"),
             ("incident=checkout-times-out&input=3601+hint", "one hour"),
-            ("incident=checkout-times-out&input=1+:produce+t+--size+1GB", "at most 128 MiB"),
+            ("incident=checkout-times-out&input=1+:produce+t+--size+50MB+--count+3", "at most 128 MiB"),
             ("seed=1&do=heal", "write a time and a command"),
             ("seed=1&at=-1", "write a time"),
             ("seed=1&at=1.0000000001", "write a time"),
             ("seed=1&at=3601", "one hour"),
             ("seed=1&do=1+wait+alive+%3D+0+--within+9h", "one hour"),
             ("seed=1&do=1+produce+t+--count+1000000000", "at most 128 MiB"),
-            ("seed=1&do=1+produce+t+--size+1GB", "at most 128 MiB"),
+            ("seed=1&do=1+produce+t+--size+50MB+--count+3", "at most 128 MiB"),
             ("seed=1&do=1+produce+t+--rate+1000/s&at=3600", "at most 128 MiB"),
             ("seed=1&do=1+screenshot+a.svg", "only commands that change"),
             ("seed=1&do=1+run+9h", "only commands that change"),

@@ -160,7 +160,7 @@ impl ClusterCommandHost for SimTimeline {
         };
         let listed = |(id, node): (&BrokerId, &SimBroker)| BrokerListCommandRow {
             id: *id,
-            port: 0,
+            port: node.config.port,
             state: broker_state(self, *id),
             leaders: count(&|state| serving_leader(world, state) == Some(*id)),
             replicas: count(&|state| state.replicas.contains(id)),
