@@ -50,14 +50,17 @@ pub(crate) fn format_duration_with_days(ms: u64) -> String {
     }
 }
 
-/// The age of a group's lag: `< 4 s`, `12 s`, `≥ 1 m 5 s`.
+/// The age of a group's lag: `< 4 s`, `12 s`, `≥ 3 m`.
 pub(crate) fn format_record_age(age: RecordAge) -> String {
     // Members commit every five seconds, so a short age only shows where they are in that cycle.
     const COMMIT_CYCLE_MS: u64 = 6_000;
     let seconds = |ms: u64| if ms < 60_000 { format!("{} s", ms / 1_000) } else { format_duration(ms) };
     match age {
         RecordAge::AtLeast(..1_000) => UNKNOWN.to_owned(),
-        RecordAge::AtLeast(ms) => format!("≥ {}", seconds(ms)),
+        RecordAge::AtLeast(ms @ ..60_000) => format!("≥ {}", seconds(ms)),
+        // A bound needs no second unit, and the column has no room for one.
+        RecordAge::AtLeast(ms @ ..3_600_000) => format!("≥ {} m", ms / 60_000),
+        RecordAge::AtLeast(ms) => format!("≥ {} h", ms / 3_600_000),
         RecordAge::Measured(ms @ ..COMMIT_CYCLE_MS) => format!("< {}", seconds((ms + 1).next_multiple_of(2_000))),
         RecordAge::Measured(ms) => seconds(ms),
         RecordAge::AtMost(ms) => format!("< {}", seconds(ms)),

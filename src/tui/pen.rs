@@ -154,7 +154,7 @@ pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
             let (end, filled) = blank.take().unwrap_or((at, used));
             parts.push(&text[begin..end]);
             begin = end;
-            used = used - filled;
+            used -= filled;
         }
         used += wide;
         if character == ' ' {
@@ -513,16 +513,14 @@ mod tests {
             assert_eq!(truncate_end(text, cells), expected);
 
             // Pieces are shortened like one text, wherever they are split.
-            for (split, _) in text.char_indices() {
+            let draw = |first: &str, second: &str| {
                 let mut buffer = Buffer::empty(Rect::new(0, 0, cells, 1));
                 let mut pen = Pen { buffer: &mut buffer, theme: &Theme::default() };
-                pen.draw_styled(
-                    0,
-                    0,
-                    99,
-                    &[styled(&text[..split], Style::new()), styled(&text[split..], Style::new())],
-                );
-                assert_eq!(crate::screenshot::to_text(&buffer).trim_end(), expected, "split at {split}");
+                pen.draw_styled(0, 0, 99, &[styled(first, Style::new()), styled(second, Style::new())]);
+                crate::screenshot::to_text(&buffer)
+            };
+            for (split, _) in text.char_indices() {
+                assert_eq!(draw(&text[..split], &text[split..]), draw(expected, ""), "split at {split}");
             }
         }
     }

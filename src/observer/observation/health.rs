@@ -134,7 +134,7 @@ impl<'a> HealthReader<'a> {
 
         fenced.find_map(|broker| {
             let is_stale = |partition: &&ObservedPartition| {
-                partition.counted.leader.is_some_and(|leader| leader != broker.id)
+                partition.state.leader.is_some_and(|leader| leader != broker.id)
                     && self.time.at_ms >= partition.leader_since_ms + METADATA_DELAY_MS
                     && partition.state.replicas.contains(&broker.id)
                     && partition.replica_report(broker.id).is_some_and(|report| report.role == ReplicaRole::Leader)

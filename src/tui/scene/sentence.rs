@@ -263,7 +263,10 @@ fn describe_health(input: &SceneInput<'_>) -> String {
     } else if replicas().any(|replica| replica.log_end.is_none()) {
         "Every partition here has a leader.".to_owned()
     } else if replicas().all(|replica| replica.log_end == Some(replica.log_start)) {
-        "There are no records yet.".to_owned()
+        match (partitions().next(), partitions().count()) {
+            (Some(only), 1) => format!("{} has no records yet.", only.name),
+            _ => "There are no records yet.".to_owned(),
+        }
     } else if !has_followers {
         "Each record is on one broker only.".to_owned()
     } else if is_behind {

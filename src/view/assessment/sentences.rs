@@ -135,12 +135,8 @@ impl Finding {
                 format!("Writes with acks=all wait in {}.", format_partitions(&partition.name, *count))
             }
             Problem::UnreadableRecords(unreadable) => format!(
-                "Consumers cannot read the last {} of {} yet.",
-                if unreadable.records == 1 {
-                    "record".to_owned()
-                } else {
-                    format_records(unreadable.records, "record")
-                },
+                "Consumers cannot read {} of {} yet.",
+                format_records(unreadable.records, "record"),
                 format_partitions(&unreadable.partition, unreadable.count.shortened())
             ),
             Problem::UnderReplicated { count, .. } if !self.is_certain => {

@@ -117,7 +117,7 @@ fn partitions_below_min_isr_are_counted_and_do_not_also_stall() {
     assert_headlines(&mut simulation, "WRITES REFUSED", "3 partitions refuse writes with acks=all.");
 
     let (findings, text) = own_findings(&simulation);
-    assert!(text.contains("Consumers cannot read the last 5 records of t-0 yet.") && !text.contains("wait"), "{text}");
+    assert!(text.contains("Consumers cannot read 5 records of t-0 yet.") && !text.contains("wait"), "{text}");
     assert!(check_readiness(&findings).is_err());
 
     simulation.execute("start 2");

@@ -10,7 +10,7 @@ fn an_outage_is_explained_from_the_kill_to_the_new_leaders_and_isrs() {
     host.kill_2();
     host.report_snapshots();
     let steps = host.explain(ExplanationSubject::Headline);
-    assert_eq!(steps[..2], ["Why is broker 2 down?", "Broker 2 was killed (kill −9)."]);
+    assert_eq!(steps[..2], ["Why does orders-1 have no leader?", "Broker 2 was killed (kill −9)."]);
     assert!(steps[2].contains("the controller fences 2") && steps.len() == 3, "{steps:?}");
     host.fail_over();
     let steps = host.explain(ExplanationSubject::Headline);

@@ -13,7 +13,7 @@ use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::ColorRole;
 use crate::widgets::hints::KeyHintRow;
 use crate::widgets::{broker_card, controller_row, mark};
-use kafkarium_view::{ClusterView, PartitionSeverity};
+use kafkarium_view::{ClusterView, PartitionCount, PartitionSeverity};
 use ratatui::layout::Rect;
 
 /// Draws the screen into the frame's body.
@@ -51,15 +51,17 @@ fn draw_corner(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &
     let dim = theme.fg(ColorRole::Dim);
 
     let mut lines = vec![(pluralize(totals.partitions.into(), "partition"), dim)];
-    for (severity, count) in [
-        (PartitionSeverity::NoLeader, totals.no_leader),
-        (PartitionSeverity::Stalled, totals.stalled),
-        (PartitionSeverity::MissingCopy, totals.missing_copy),
-    ] {
-        if count > 0 {
-            let mark = mark::partition_health_indicator(severity);
-            lines.push((format!("{} {}", format_count(count.into()), mark.label), theme.fg(mark.role)));
-        }
+    for severity in [PartitionSeverity::NoLeader, PartitionSeverity::Stalled, PartitionSeverity::MissingCopy] {
+        let mark = mark::partition_health_indicator(severity);
+        let text = match view.partition_count(severity) {
+            PartitionCount { user: 0, internal: 0 } => continue,
+            // They are not among the partitions of the first line.
+            PartitionCount { user: 0, internal } => {
+                format!("{} internal {}", format_count(internal.into()), mark.label)
+            }
+            PartitionCount { user, .. } => format!("{} {}", format_count(user.into()), mark.label),
+        };
+        lines.push((text, theme.fg(mark.role)));
     }
     if let Some((bytes_in, bytes_out)) = totals.bytes_in_per_s.zip(totals.bytes_out_per_s) {
         lines.push((format!("in  {}/s", format_bytes(bytes_in)), dim));
