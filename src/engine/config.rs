@@ -1,4 +1,4 @@
-//! What a host tells a node about itself when it starts it. The settings that all brokers share are in `kafkarium_base::config`.
+//! The configuration of one node, which its host passes to it at the start. The settings that all brokers share are in `kafkarium_base::config`.
 
 use crate::access::jwt::JwtValidator;
 use kafkarium_base::config::ClusterConfig;
