@@ -20,7 +20,8 @@ groups:
           summary: "{{ $value }} partitions led by broker {{ $labels.broker }} refuse writes with acks=all: too few replicas are in sync"
 
       - alert: KafkaNoController
-        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1 or absent(kafka_controller_kafkacontroller_activecontrollercount)
+        # A cluster without a controller has no sample of the count, so each job that has brokers is compared with those that have one.
+        expr: count by (job) (kafka_brokers) unless sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) == 1
         for: 1m
         labels:
           severity: critical

@@ -5,6 +5,7 @@
 //! Not here: the placement of replicas and its output (`reassignment`).
 
 use super::{AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request, to_wire_broker_id};
+use kafka_protocol::messages::MetadataRequest;
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
@@ -76,7 +77,11 @@ pub(super) fn alter_reassignments(
         .map(|(name, parts)| ReassignableTopic::default().with_name(to_topic_name(name)).with_partitions(parts));
     let request =
         AlterPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(topics.collect());
-    let response = send_request!(transport, DestinationBroker::Any, AlterPartitionReassignments, request)?;
+    let response = send_to_controller(
+        transport,
+        |transport, to| send_request!(transport, to, AlterPartitionReassignments, request.clone()),
+        |response| response.error_code,
+    )?;
     check_error("reassign", response.error_code, response.error_message.as_ref())?;
     let mut rejected = RejectedMoves::new();
     let mut first = None;
@@ -118,9 +123,36 @@ pub(super) fn start_or_cancel_moves(
 /// The moves in progress.
 pub(super) fn list_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingTopicReassignment>, AdminError> {
     let request = ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
-    let response = send_request!(transport, DestinationBroker::Any, ListPartitionReassignments, request)?;
+    let response = send_to_controller(
+        transport,
+        |transport, to| send_request!(transport, to, ListPartitionReassignments, request.clone()),
+        |response| response.error_code,
+    )?;
     check_error("reassign list", response.error_code, response.error_message.as_ref())?;
     Ok(response.topics)
+}
+
+/// Sends a request that only the controller handles. With KRaft any broker forwards it, and with ZooKeeper the others return
+/// NOT_CONTROLLER. Then it goes to the controller that the metadata names.
+fn send_to_controller<T>(
+    transport: &mut dyn Transport,
+    send: impl Fn(&mut dyn Transport, DestinationBroker) -> Result<T, AdminError>,
+    error_code: impl Fn(&T) -> i16,
+) -> Result<T, AdminError> {
+    let response = send(transport, DestinationBroker::Any)?;
+    if ErrorCode::from_code(error_code(&response)) != ErrorCode::NotController {
+        return Ok(response);
+    }
+
+    let request = MetadataRequest::default().with_topics(Some(Vec::new()));
+    let controller = send_request!(transport, DestinationBroker::Any, Metadata, request)?.controller_id;
+    if controller.0 < 0 {
+        return Ok(response);
+    }
+
+    // The metadata names a controller that has failed until its session ends.
+    let redirected = send(transport, DestinationBroker::Broker(super::from_wire_broker_id(controller)));
+    redirected.map_err(|error| AdminError { is_retriable: true, ..error })
 }
 
 /// The partitions that move.
@@ -202,7 +234,15 @@ fn request_elections(
         .with_election_type(kind)
         .with_timeout_ms(TIMEOUT_MS)
         .with_topic_partitions((!topics.is_empty()).then_some(topics));
-    let response = send_request!(transport, DestinationBroker::Any, ElectLeaders, request)?;
+    let response = send_to_controller(
+        transport,
+        |transport, to| send_request!(transport, to, ElectLeaders, request.clone()),
+        |response| {
+            // With ZooKeeper, each partition has the error.
+            let first = response.replica_election_results.iter().flat_map(|topic| &topic.partition_result).next();
+            first.map_or(response.error_code, |partition| partition.error_code)
+        },
+    )?;
     check_error("elect", response.error_code, None)?;
 
     let mut unchanged = 0;

@@ -14,6 +14,7 @@ use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
+use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
 use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
@@ -420,13 +421,22 @@ fn fetch_eligible_leaders(
     let in_sync =
         topic.partitions.iter().filter(|partition| partition.isr_nodes.len() == partition.replica_nodes.len());
     let mut eligible: BTreeMap<_, _> = in_sync.map(|partition| (partition.partition_index, Vec::new())).collect();
+    if eligible.len() == topic.partitions.len() {
+        return eligible;
+    }
+
+    // A broker limits the partitions in a response, and returns a cursor for the rest. Each response has at least one.
     let topics = vec![TopicRequest::default().with_name(topic.name.clone().unwrap_or_default())];
-    let request = Request::DescribeTopicPartitions(DescribeTopicPartitionsRequest::default().with_topics(topics));
-    if eligible.len() < topic.partitions.len()
-        && let Ok(Response::DescribeTopicPartitions(response)) = transport.send(DestinationBroker::Any, request)
-    {
+    let mut request = DescribeTopicPartitionsRequest::default().with_topics(topics);
+    for _ in &topic.partitions {
+        let sent = transport.send(DestinationBroker::Any, Request::DescribeTopicPartitions(request.clone()));
+        let Ok(Response::DescribeTopicPartitions(response)) = sent else { break };
         let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
         eligible.extend(partitions.filter_map(|one| Some((one.partition_index, one.eligible_leader_replicas?))));
+
+        let Some(next) = response.next_cursor else { break };
+        request.cursor =
+            Some(Cursor::default().with_topic_name(next.topic_name).with_partition_index(next.partition_index));
     }
     eligible
 }

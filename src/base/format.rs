@@ -21,6 +21,20 @@ pub fn format_duration(milliseconds: u64) -> String {
     }
 }
 
+/// A duration of which only the bounds are known: `3.9 to 8.2 s`. Bounds that look the same are printed once.
+pub fn format_duration_range(least_ms: u64, most_ms: u64) -> String {
+    let least = if least_ms == 0 && most_ms > 0 { "0".to_owned() } else { format_duration(least_ms) };
+    let most = format_duration(most_ms);
+    if least == most {
+        return most;
+    }
+
+    // A unit that both bounds have stands once.
+    let is_in_seconds = |text: &str| text.strip_suffix(" s").is_some_and(|number| !number.contains(' '));
+    let least = if is_in_seconds(&least) && is_in_seconds(&most) { least.trim_end_matches(" s") } else { &least };
+    format!("{least} to {most}")
+}
+
 /// A duration with its sign: `+5 s`, `-500 ms`.
 pub fn format_signed_duration(milliseconds: i64) -> String {
     let sign = if milliseconds < 0 { '-' } else { '+' };

@@ -8,12 +8,13 @@ use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult};
 use super::http::HttpArgs;
+use super::node_faults;
 use super::output::{self, OutputFormat};
 use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
 use super::signals::register_shutdown_flag;
 use clap::Args;
-use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster};
+use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster, NodeCommand};
 use kafkarium_command::{Command, Reply, resolve_selector};
 use kafkarium_http::HttpServer;
 use kafkarium_net::client_config::clusters::ClustersFile;
@@ -21,7 +22,7 @@ use kafkarium_net::config::ConnectionConfig;
 use kafkarium_player::{ClassIncident, LessonBackend};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_text::escape;
-use kafkarium_tui::terminal::run::{self, ConsoleOptions};
+use kafkarium_tui::terminal::run::{self, ConsoleExitReason, ConsoleOptions};
 use kafkarium_view::cluster_api::ClusterApi;
 use serde_json::{Value, json};
 use std::io::{Write, stdin};
@@ -53,6 +54,9 @@ pub(crate) struct AttachArgs {
     /// Allow commands that change the cluster [default: only if clusters.toml has read-only = false]
     #[arg(long, help_heading = "Connection")]
     operate: bool,
+    /// The shell command that stops and starts nodes, for `kill` and the other faults: {verb} is kill, stop, suspend, resume or start, and {id} is the node; with {peer} it also gets cut and heal
+    #[arg(long, value_name = "COMMAND", help_heading = "Connection")]
+    node_command: Option<NodeCommand>,
     #[command(flatten)]
     looks: AttachRateLimitArgs,
     /// json prints each event as a line of JSON instead of opening the console
@@ -153,13 +157,17 @@ impl AttachArgs {
         let schema_files = self.schema_files.load()?;
         let listener = self.http.bind()?;
         let which = self.resolve_cluster(is_line_output)?;
-        if self.operate {
+        if self.operate || self.node_command.is_some() {
             which.check_writable()?;
         }
         let may_change = self.operate || which.allows_changes()?;
+        let node_command = self.node_command(&which, may_change)?;
         let config = self.schemas.config_with_registry(&which)?;
         let cluster = attach_with_config(&which, config, self.name.as_deref(), self.looks.budget, may_change)?;
         cluster.use_schema_files(schema_files);
+        if let Some(node_command) = node_command {
+            cluster.use_node_command(node_command, false);
+        }
         let http = listener.map(|listener| listener.serve_without_tls(cluster.enable_api())).transpose()?;
         let url = http.as_ref().map(HttpServer::url);
         // The console itself shows that no broker answers. Plain output starts with a complete view.
@@ -168,10 +176,12 @@ impl AttachArgs {
             return follow_events(&cluster, url, &shutdown);
         }
         let mut backend = LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
-        backend.shared_incident = Some(Box::new(ClassIncident::for_student(&cluster)?));
+        backend.cluster_lesson = Some(Box::new(ClassIncident::for_student(&cluster)?));
         if !is_line_output {
             let options = ConsoleOptions { schema_file_topics: self.schema_files.topics(), ..self.console.options() };
-            return run::run_console(backend, options).map(|_| ()).map_err(CliError::from);
+            let exit = run::run_console(backend, options);
+            node_faults::offer_to_heal(&cluster, matches!(exit, Ok(ConsoleExitReason::Quit)))?;
+            return exit.map(drop).map_err(CliError::from);
         }
         if !has_responded {
             let (_, status) = cluster.status();
@@ -180,7 +190,23 @@ impl AttachArgs {
         if let Some(url) = url {
             output::print_notice(&format!("kafkarium: HTTP at {url}"));
         }
-        self.console.run_line_mode(&mut backend, &shutdown, false)
+
+        // The session still reads standard input, so no question can follow it.
+        let result = self.console.run_line_mode(&mut backend, &shutdown, false);
+        node_faults::offer_to_heal(&cluster, false)?;
+        result
+    }
+
+    /// The node command, if this console may use one.
+    fn node_command(&self, cluster: &ConnectionArgs, may_change: bool) -> Result<Option<NodeCommand>, CliError> {
+        let refusal = match self.output {
+            _ if !may_change => "--node-command stops real servers, so it needs --operate",
+            OutputFormat::Json => {
+                "--node-command needs a console, which asks before the first fault: leave out --output json"
+            }
+            OutputFormat::Text => return node_faults::choose_node_command(self.node_command.as_ref(), cluster),
+        };
+        self.node_command.as_ref().map_or(Ok(None), |_| Err(CliError::usage(refusal)))
     }
 }
 

@@ -71,6 +71,7 @@ struct ResolvedConnectionOptions {
     config: ConnectionConfig,
     /// Its entry in clusters.toml allows changes.
     allows_changes: bool,
+    node_command: Option<String>,
 }
 
 impl FromArgMatches for ConnectionArgs {
@@ -183,6 +184,11 @@ impl ConnectionArgs {
         Ok(self.resolved_options()?.allows_changes)
     }
 
+    /// The node command of the cluster's entry in `clusters.toml`. It belongs to the servers of that entry, and to no others.
+    pub(crate) fn node_command(&self) -> Result<Option<&str>, CliError> {
+        Ok(self.resolved_options()?.node_command.as_deref().filter(|_| self.explicit_servers().is_none()))
+    }
+
     /// How to connect. Warnings are printed to standard error, once.
     pub(crate) fn connection_config(&self) -> Result<ConnectionConfig, CliError> {
         Ok(self.resolved_options()?.config.clone())
@@ -225,9 +231,11 @@ impl ConnectionArgs {
                 "insecure: the cluster's certificate is not checked, so others on the network can read and change the traffic",
             );
         }
-        Ok(self
-            .resolved
-            .get_or_init(|| ResolvedConnectionOptions { config, allows_changes: settings.is_read_only == Some(false) }))
+        Ok(self.resolved.get_or_init(|| ResolvedConnectionOptions {
+            config,
+            allows_changes: settings.is_read_only == Some(false),
+            node_command: settings.node_command.clone(),
+        }))
     }
 
     /// A transport to the cluster. Nothing is sent yet.

@@ -12,20 +12,19 @@ use super::host::TimingArg;
 use super::http::{HttpArgs, RegistryServerArgs};
 use super::input::{read_stdin_line, read_text_file};
 use super::open::OpenTarget;
+use super::play_attached::AttachedLessonCluster;
 use super::play_recorder::{self, LessonRecorder};
-use super::{attach, incident, output, sim_progress};
+use super::{incident, output, sim_progress};
 use clap::Args;
+use kafkarium_attached::NodeCommand;
 use kafkarium_base::format::format_counted_noun;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
 use kafkarium_lessons::course::{COURSES, Course};
 use kafkarium_lessons::{LESSON_ALIASES, lessons_and_incidents, next_lesson, parse_builtin};
 use kafkarium_live::{LiveBackend, LiveCluster};
-use kafkarium_player::AttachedLessonHost;
-use kafkarium_player::ExternalBrokerControlScript;
 use kafkarium_player::LiveLesson;
 use kafkarium_player::LiveLessonHost;
-use kafkarium_player::unplayable_reason;
 use kafkarium_player::{
     IncidentPlayer, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, RunLinkReplay, initial_timeline,
 };
@@ -44,10 +43,6 @@ use std::time::{Duration, Instant};
 
 /// How long a live cluster may take until it is ready.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The timeout for the brokers of an attached cluster.
-const ATTACH_TIMEOUT: Duration = Duration::from_secs(15);
-/// The limit of requests per second to an attached cluster, because a lesson waits for what it observes.
-const REQUEST_BUDGET: u32 = 100;
 
 /// Arguments of `play`.
 #[derive(Debug, Args)]
@@ -74,11 +69,11 @@ pub(crate) struct PlayLessonArgs {
     #[arg(long, value_enum, requires = "live")]
     timing: Option<TimingArg>,
     /// Play on an existing cluster, such as Apache Kafka: only lessons that can run there, with topics of their own
-    #[arg(long, requires = "check", conflicts_with = "live")]
+    #[arg(long, conflicts_with_all = ["live", "update", "course", "screenshots", "sandbox", "seed", "seeds", "size"])]
     attached: bool,
-    /// With --attached, the shell command that acts on a broker's machine: {verb} is kill, stop, suspend, resume or start, {id} is the broker
+    /// With --attached, the shell command that stops and starts nodes: {verb} is kill, stop, suspend, resume or start, and {id} is the node; with {peer} it also gets cut and heal
     #[arg(long, value_name = "COMMAND", requires = "attached")]
-    node_command: Option<ExternalBrokerControlScript>,
+    node_command: Option<NodeCommand>,
     #[command(flatten)]
     cluster: ConnectionArgs,
     /// Show the lesson to a class: large letters, and only the presenter's keys
@@ -120,7 +115,12 @@ impl PlayLessonArgs {
             let all =
                 lessons_and_incidents().filter(|lesson| !self.live || lesson.is_live && lesson.incident.is_none());
             let lessons = if lessons.is_empty() { all.map(|lesson| Lesson::clone(lesson)).collect() } else { lessons };
-            return if self.attached { self.check_lessons_attached(lessons) } else { self.check_lessons(lessons) };
+            return if self.attached { self.attached_cluster()?.check(lessons) } else { self.check_lessons(lessons) };
+        }
+        if self.attached {
+            let cluster = self.attached_cluster()?;
+            let console = || (!self.console.is_line_mode()).then(|| self.console_options());
+            return lessons.into_iter().try_for_each(|lesson| cluster.play(lesson, console()));
         }
         if !self.update && self.record_without_terminal(&lessons)? && !self.console.is_line_mode() {
             return Ok(());
@@ -143,6 +143,10 @@ impl PlayLessonArgs {
             }
         }
         Ok(())
+    }
+
+    fn attached_cluster(&self) -> Result<AttachedLessonCluster<'_>, CliError> {
+        AttachedLessonCluster::new(&self.cluster, self.node_command.as_ref())
     }
 
     fn course_lessons(&self) -> Vec<String> {
@@ -200,9 +204,9 @@ impl PlayLessonArgs {
 
     /// Checks that `--http` has a cluster to serve.
     fn validate_http(&self) -> CliResult {
-        let is_over_at_once = self.check || self.update || (self.console.is_line_mode() && !self.live);
+        let is_over_at_once = self.check || self.update || self.attached || (self.console.is_line_mode() && !self.live);
         if self.http.is_enabled() && is_over_at_once {
-            let reason = "--http answers while a lesson is read: in the console, or with --live";
+            let reason = "--http answers while a lesson is read: in the console of a simulated cluster, or with --live";
             return Err(CliError::usage(reason));
         }
         if self.registry.is_enabled() && (!self.live || is_over_at_once) {
@@ -295,52 +299,6 @@ impl PlayLessonArgs {
         if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }
 
-    /// Checks every lesson that can run on an attached cluster.
-    fn check_lessons_attached(&self, lessons: Vec<Lesson>) -> CliResult {
-        let started_at = Instant::now();
-        let mut skipped = 0;
-        let mut passed = 0;
-        let mut failed = 0;
-        let mut skip = |lesson: &Lesson, reason: &str| {
-            skipped += 1;
-            output::print_text(&format!("--  {:<28} {reason}", lesson.name))
-        };
-        for lesson in lessons {
-            // What a lesson's own clients have written is counted from its beginning.
-            let cluster = attach::attach_cluster(&self.cluster, None, REQUEST_BUDGET, true)?;
-            if !cluster.wait_for_brokers(ATTACH_TIMEOUT) {
-                return Err(CliError::new(ExitStatus::Unreachable, attach::reply_text(&cluster.status().1)));
-            }
-            if let Some(reason) = unplayable_reason(&lesson, cluster.broker_count(), self.node_command.is_some()) {
-                skip(&lesson, &reason)?;
-                continue;
-            }
-            if lesson.dedicated_controllers > 0 && cluster.dedicated_controller_count(ATTACH_TIMEOUT) == 0 {
-                skip(&lesson, "it needs dedicated controllers, and the cluster shows none")?;
-                continue;
-            }
-            let mut host = match AttachedLessonHost::new(cluster, self.node_command.clone(), &lesson) {
-                Ok(host) => host,
-                Err(reason) => {
-                    skip(&lesson, &reason)?;
-                    continue;
-                }
-            };
-            let verdict = check_lesson(lesson, &mut host);
-            // Whatever it came to, the cluster is left as it was found.
-            host.clean_up().map_err(|left| CliError::failed(format!("the cluster is not as it was: {left}")))?;
-            match verdict? {
-                true => passed += 1,
-                false => failed += 1,
-            }
-        }
-        let took = started_at.elapsed().as_secs_f64();
-        output::print_text(&format!(
-            "lessons on that cluster: {passed} passed, {failed} failed, {skipped} skipped, {took:.1} s"
-        ))?;
-        if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
-    }
-
     /// Plays a lesson in the console.
     fn play_in_console(&self, lesson: Lesson) -> CliResult {
         let console = self.console_options();
@@ -354,7 +312,7 @@ impl PlayLessonArgs {
                 self.registry.bind(&self.http, None)?.map(|listener| listener.serve_registry(cluster)).transpose()?;
             let backend = LiveBackend::open(cluster)?
                 .with_sql(RepeatingQuery::start)
-                .with_lesson(LiveLesson::open(lesson, cluster.clone())?);
+                .with_lesson(LiveLesson::open(lesson, LiveLessonHost::new(cluster.clone()))?);
             return run::run_console(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from);
         }
         // After the lesson its reader can use the cluster.
@@ -390,19 +348,22 @@ impl PlayLessonArgs {
                 cluster.bootstrap_servers()
             ));
         }
-        let mut player = LessonPlayer::new(Arc::new(lesson));
-        match play_to_end(&mut player, &mut *hosted.host, |passage| {
-            output::print_text(&lesson::format_lesson_part(passage)).and_then(|()| ask_question(passage))
-        })? {
-            None => next_lesson(&player.lesson().name).map_or(Ok(()), |next| {
-                output::print_text(&format!(
-                    "\nNext: {}. You learn {}.\n  kafkarium play {}",
-                    next.title, next.teaches, next.name
-                ))
-            }),
-            Some(mismatch) => Err(CliError::failed(mismatch)),
-        }
+        print_lesson(lesson, &mut *hosted.host)
     }
+}
+
+/// Plays a lesson, and prints it as lines.
+pub(super) fn print_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> CliResult {
+    let mut player = LessonPlayer::new(Arc::new(lesson));
+    let print = |passage: &ShownLessonPart| {
+        output::print_text(&lesson::format_lesson_part(passage)).and_then(|()| ask_question(passage))
+    };
+    if let Some(mismatch) = play_to_end(&mut player, host, print)? {
+        return Err(CliError::failed(mismatch));
+    }
+
+    let Some(next) = next_lesson(&player.lesson().name) else { return Ok(()) };
+    output::print_text(&format!("\nNext: {}. You learn {}.\n  kafkarium play {}", next.title, next.teaches, next.name))
 }
 
 /// The cluster on which a lesson runs.
@@ -420,7 +381,7 @@ impl Drop for LessonClusterHandle {
 }
 
 /// Plays a lesson, and prints whether it holds.
-fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<bool, CliError> {
+pub(super) fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<bool, CliError> {
     let name = lesson.name.clone();
     let started_at = Instant::now();
     let mut player = LessonPlayer::new(Arc::new(lesson));

@@ -192,7 +192,7 @@ impl UpArgs {
             hosted.initialize(shutdown)?;
             let mut backend = LessonBackend::new(LiveBackend::open(cluster)?.with_sql(RepeatingQuery::start));
             let Some(class) = incident::start_on_live_cluster(incident, cluster, shutdown)? else { return Ok(()) };
-            backend.shared_incident = Some(Box::new(class));
+            backend.cluster_lesson = Some(Box::new(class));
             ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
             match self.console.is_line_mode() {
                 true => self.console.run_line_mode(&mut backend, shutdown, false),

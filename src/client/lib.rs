@@ -35,8 +35,8 @@ pub enum DestinationBroker {
     Any,
     /// This one.
     Broker(BrokerId),
-    /// This broker as a group's coordinator, on a separate connection: responses on one connection keep their order,
-    /// and a JoinGroup waits until all members have joined.
+    /// This broker on a separate connection, for requests that it may hold: responses on one connection keep their order. A JoinGroup
+    /// waits until all members have joined, and a forwarded request until the controller answers.
     Coordinator(BrokerId),
 }
 
@@ -123,6 +123,8 @@ pub trait Client {
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult);
     /// The connection to a broker has closed, or could not be opened. Requests without a response have no other sign of that.
     fn on_disconnect(&mut self, _broker: BrokerId) {}
+    /// A connection to a broker has opened. `versions` has the oldest and the newest version of each API key that the broker supports.
+    fn on_api_versions(&mut self, _broker: BrokerId, _versions: &std::collections::BTreeMap<i16, (i16, i16)>) {}
 }
 
 /// The newest version of an API for our state machines' requests: the last one with topic names.

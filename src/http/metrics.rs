@@ -148,6 +148,14 @@ fn write_controller_value(source: &MetricInputs, out: &mut MetricSampleWriter, v
     out.add_if_known(&[&source.report.controller.unwrap_or_default()], source.report.controller.map(|_| value));
 }
 
+/// A value that Kafka's controller reports, and that follows from the metadata. Without a known controller its label is empty, so
+/// that an alert on it can still fire.
+fn write_metadata_value(source: &MetricInputs, out: &mut MetricSampleWriter, value: impl Display) {
+    let controller = source.report.controller.map(|id| id.to_string());
+    let is_known = controller.is_some() || source.report.brokers.iter().any(|broker| broker.is_up);
+    out.add_if_known(&[&controller.unwrap_or_default()], is_known.then_some(value));
+}
+
 /// The sum of each group's committed offsets, by topic.
 fn write_offset_sums(
     source: &MetricInputs,
@@ -421,21 +429,21 @@ pub static METRICS: &[PrometheusMetric] = &[
         BROKER_LABELS,
         "Partitions without a leader",
         |seen, out| {
-            write_controller_value(seen, out, seen.report.partitions.iter().filter(|one| one.leader.is_none()).count());
+            write_metadata_value(seen, out, seen.report.partitions.iter().filter(|one| one.leader.is_none()).count());
         },
     ),
     define_gauge("kafka_controller_kafkacontroller_globaltopiccount", BROKER_LABELS, "Topics", |seen, out| {
-        write_controller_value(seen, out, seen.report.topics().len());
+        write_metadata_value(seen, out, seen.report.topics().len());
     }),
     define_gauge("kafka_controller_kafkacontroller_globalpartitioncount", BROKER_LABELS, "Partitions", |seen, out| {
-        write_controller_value(seen, out, seen.report.partitions.len());
+        write_metadata_value(seen, out, seen.report.partitions.len());
     }),
     define_gauge(
         "kafka_controller_kafkacontroller_activebrokercount",
         BROKER_LABELS,
         "Brokers that are up",
         |seen, out| {
-            write_controller_value(seen, out, seen.report.brokers.iter().filter(is_broker_up).count());
+            write_metadata_value(seen, out, seen.report.brokers.iter().filter(is_broker_up).count());
         },
     ),
     define_gauge(
@@ -443,7 +451,7 @@ pub static METRICS: &[PrometheusMetric] = &[
         BROKER_LABELS,
         "Brokers that are not up",
         |seen, out| {
-            write_controller_value(seen, out, seen.report.brokers.iter().filter(|broker| !broker.is_up).count());
+            write_metadata_value(seen, out, seen.report.brokers.iter().filter(|broker| !broker.is_up).count());
         },
     ),
     define_gauge(

@@ -59,6 +59,10 @@ pub(super) enum ConnectionTarget {
 
 /// A message from a connection to the driver.
 pub(super) enum ClientTransportEvent {
+    Opened {
+        destination: ConnectionTarget,
+        versions: ApiVersionRanges,
+    },
     Completed {
         call: u64,
         result: ClientRequestResult,
@@ -439,7 +443,7 @@ fn register_in_flight(in_flight: &InFlightRequests, correlation_id: i32, pending
 /// A connection to a broker that has negotiated versions and logged in.
 pub(super) struct NegotiatedBrokerConnection {
     broker_stream: ClientSocketStream,
-    versions: ApiVersionRanges,
+    pub(super) versions: ApiVersionRanges,
     session: Option<SaslSessionLifetime>,
 }
 

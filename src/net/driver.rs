@@ -307,6 +307,10 @@ impl<M: Client> TcpClientDriver<M> {
             let (address, opened) = connection::open_first_reachable(addresses, &config, &tracker).await;
             let ended = match opened {
                 Ok(opened) => {
+                    let _ = event_sender.send(ClientTransportEvent::Opened {
+                        destination: at.clone(),
+                        versions: opened.versions.clone(),
+                    });
                     connection::run_connection(opened, &address, &config, receiver, &event_sender, tracker).await
                 }
                 Err(error) => Err(error),
@@ -334,6 +338,11 @@ impl<M: Client> TcpClientDriver<M> {
 
     fn handle_event(&mut self, event: ClientTransportEvent) {
         match event {
+            ClientTransportEvent::Opened { destination, versions } => {
+                if let ConnectionTarget::Broker(broker) = destination {
+                    self.client.on_api_versions(broker, &versions);
+                }
+            }
             ClientTransportEvent::Completed { call, result } => {
                 self.auth_backoff = None;
                 if let Some(RequestDeadline { destination, sent_at, .. }) = self.deadlines.remove(&call) {

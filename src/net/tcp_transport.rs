@@ -33,6 +33,8 @@ const RETRY_BACKOFF_MS: u64 = 100;
 const CONTROLLER_BACKOFF: Duration = Duration::from_millis(250);
 /// How long one command may repeat requests.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long one command may wait for a quota: `default.api.timeout.ms` of Kafka's admin client.
+const QUOTA_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the first request is repeated.
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The timeout of a response that the command can do without, in milliseconds, and how long it is repeated.
@@ -128,6 +130,26 @@ fn is_read_only_api(api: ApiKey) -> bool {
             | ApiKey::DescribeUserScramCredentials
             | ApiKey::DescribeClientQuotas
     )
+}
+
+/// How long to wait before a request is repeated, if `controller_mutation_rate` has refused all of its topics (KIP-599).
+fn mutation_throttle_time(response: &Response) -> Option<Duration> {
+    let (error_codes, throttle_time_ms): (Vec<i16>, i32) = match response {
+        Response::CreateTopics(body) => {
+            (body.topics.iter().map(|topic| topic.error_code).collect(), body.throttle_time_ms)
+        }
+        Response::CreatePartitions(body) => {
+            (body.results.iter().map(|topic| topic.error_code).collect(), body.throttle_time_ms)
+        }
+        Response::DeleteTopics(body) => {
+            (body.responses.iter().map(|topic| topic.error_code).collect(), body.throttle_time_ms)
+        }
+        _ => return None,
+    };
+
+    let is_throttled = |code: &i16| ErrorCode::from_code(*code) == ErrorCode::ThrottlingQuotaExceeded;
+    let is_refused = !error_codes.is_empty() && error_codes.iter().all(is_throttled);
+    is_refused.then(|| Duration::from_millis(throttle_time_ms.max(0).unsigned_abs().into()))
 }
 
 /// A connection to a cluster over TCP.
@@ -259,6 +281,19 @@ impl TcpTransport {
             _ => Ok(to),
         }
     }
+
+    /// Waits for as long as a quota demands. That time does not count for the command's timeout. False if it is too long.
+    fn wait_for_quota(&mut self, throttle_time: Duration) -> bool {
+        let pause = throttle_time.max(CONTROLLER_BACKOFF);
+        if self.started_at.elapsed() + pause > QUOTA_TIMEOUT {
+            return false;
+        }
+
+        self.driver.record_error(Instant::now().into(), "controller_mutation_rate delays the change".to_owned());
+        std::thread::sleep(pause);
+        self.timeout += pause;
+        true
+    }
 }
 
 impl Transport for TcpTransport {
@@ -314,6 +349,7 @@ impl Transport for TcpTransport {
             match self.request_with_retries(found, request.clone()) {
                 // Until its session ends, a cluster names a controller that has just failed. That one did not get the request, so another one may.
                 Err(_) if changes && self.driver.was_unreachable() && self.wait_before_retry(CONTROLLER_BACKOFF) => {}
+                Ok(response) if mutation_throttle_time(&response).is_some_and(|time| self.wait_for_quota(time)) => {}
                 outcome => return outcome,
             }
         }

@@ -109,9 +109,12 @@ fn screen_data_kinds(screen: Screen) -> &'static [AttachedClusterDataKind] {
 }
 
 /// Whether a screen has data of an attached cluster.
-pub(crate) fn supports_screen(screen: Screen) -> bool {
+pub(crate) fn supports_screen(view: &ClusterView, screen: Screen) -> bool {
     // The lists of the Access screen show missing data themselves.
-    screen == Screen::Access || !screen_data_kinds(screen).is_empty()
+    screen == Screen::Access
+        || screen == Screen::Faults && view.host.can.faults
+        || screen == Screen::Learn && view.lesson.is_some()
+        || !screen_data_kinds(screen).is_empty()
 }
 
 /// The missing data, that of this screen first.
@@ -192,11 +195,10 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterSta
                 vec!["Kafka does not report them to other clients.".to_owned()],
             ));
         }
-        Screen::Faults => {
-            return Some((
-                "No faults here: another operator runs this cluster.".to_owned(),
+        Screen::Faults if !view.host.can.faults => {
+            return Some(( "No faults here: another operator runs this cluster.".to_owned(),
                 vec![
-                    "Kafka has no request that kills, suspends or cuts off a broker. That needs access to its machine."
+                    "Kafka has no request that kills, suspends or cuts off a broker. With --operate and --node-command, the console does that on its machine."
                         .to_owned(),
                     "kafkarium hosts a cluster on which you can try all of this.".to_owned(),
                 ],
@@ -245,13 +247,13 @@ pub(crate) fn action_unavailable_reason(view: &ClusterView, changes: bool) -> Op
         return Some(("This is a recording.".to_owned(), "It is read-only."));
     }
     let attached = view.host.attached.as_ref()?;
-    if view.lesson.is_some() {
+    if view.lesson.as_ref().is_some_and(|lesson| lesson.incident.is_some()) {
         return Some(("The class shares this cluster.".to_owned(), "Only the teacher changes it."));
     }
     if !changes {
         return Some((
             format!("That cannot be done to {}.", view.host.name),
-            "Another operator runs its machines and links.",
+            "Another operator runs its machines. --operate with --node-command can reach them.",
         ));
     }
     let refused = (!attached.may_change).then(|| format!("{} is read-only here.", view.host.name));

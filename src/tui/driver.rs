@@ -261,6 +261,10 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             backend.request_refresh();
             None
         }
+        Cmd::ConfirmFaults(is_confirmed) => {
+            backend.confirm_faults(is_confirmed);
+            None
+        }
         Cmd::RunSql(query) => {
             backend.set_sql_query(query.as_deref());
             None

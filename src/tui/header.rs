@@ -87,7 +87,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<Sc
     let cells = |screens: &[Screen]| screens.iter().map(|screen| width(screen.name()) + 4).sum::<u16>();
     let mut screens = TAB_PRIORITY;
     screens.sort_by_key(|screen| {
-        (*screen != model.screen, view.host.attached.is_some() && !attached::supports_screen(*screen))
+        (*screen != model.screen, view.host.attached.is_some() && !attached::supports_screen(view, *screen))
     });
     let fits = |count: &usize| {
         cells(&screens[..*count]) + if *count < screens.len() { width(MORE_TAB) } else { 0 } <= available

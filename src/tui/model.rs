@@ -76,6 +76,8 @@ pub struct Model {
     pub pending_confirm: Option<PendingKeyConfirm>,
     /// The change whose effect was requested: it runs at once if it is harmless, else the effect is shown first.
     pub pending_change: Option<String>,
+    /// The id of the last prompt for the cluster's name that has opened a dialog.
+    pub last_fault_prompt: Option<u64>,
     /// The newest event that was checked for messages.
     pub last_event: Option<u64>,
     /// The time in the recording that is shown; `None`: the present.

@@ -143,6 +143,8 @@ pub enum Cmd {
     Redraw,
     /// Request a new view of the cluster at once.
     Refresh,
+    /// Answer whether the user has confirmed the name of an attached cluster before its first fault.
+    ConfirmFaults(bool),
     /// Give the terminal back to the shell until `fg`.
     Suspend,
     Quit,

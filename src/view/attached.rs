@@ -29,6 +29,19 @@ pub struct AttachedClusterStatus {
     pub silent_from_start: Vec<BrokerId>,
     /// A request for data in view has no response yet.
     pub is_loading: bool,
+    /// Whether its node command can cut links.
+    pub cuts_links: bool,
+    /// The first fault, while it waits for the user to confirm the cluster's name.
+    pub fault_prompt: Option<FaultPrompt>,
+}
+
+/// A fault that is about to stop a real server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FaultPrompt {
+    /// Each prompt of a cluster has another one.
+    pub id: u64,
+    /// The command.
+    pub line: String,
 }
 
 /// Data that is missing.

@@ -48,6 +48,9 @@ pub trait ConsoleBackend {
     /// Requests new data at once, for hosts that request it periodically ([`HostCapabilities::refresh`](super::HostCapabilities::refresh)).
     fn request_refresh(&mut self) {}
 
+    /// Answers the [`FaultPrompt`](super::FaultPrompt) of an attached cluster.
+    fn confirm_faults(&mut self, _is_confirmed: bool) {}
+
     /// The possible completions of `line`, live values included. The line may be empty.
     fn complete_line(&self, line: &str) -> LineCompletion;
 

@@ -94,6 +94,9 @@ impl BrokerCard {
 }
 
 impl BrokerState {
+    /// The reason of [`BrokerState::Silent`] for a broker that cannot be asked, because its address is unknown.
+    pub const NOT_LISTED: &str = "the metadata does not list it";
+
     /// Its name for programs, without the reason of a crash.
     pub fn name(&self) -> String {
         let name = match self {
@@ -116,9 +119,15 @@ impl BrokerState {
         match self {
             BrokerState::Crashed { message } => format!("crashed: {message}"),
             BrokerState::PowerLost => "without power".to_owned(),
-            BrokerState::Silent { reason } => format!("does not answer: {reason}"),
+            BrokerState::Silent { reason } => BrokerState::describe_silence(reason),
             other => other.name().to_lowercase(),
         }
+    }
+
+    /// What is known of a silent broker, as the predicate of a sentence.
+    pub fn describe_silence(reason: &str) -> String {
+        let state = if reason == BrokerState::NOT_LISTED { "is fenced or down" } else { "does not answer" };
+        format!("{state}: {reason}")
     }
 
     /// Whether clients can get an answer from it.

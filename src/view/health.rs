@@ -57,12 +57,16 @@ pub struct HealthSummary {
 pub struct OutageSummary {
     pub broker: BrokerId,
     pub at_ms: u64,
+    /// It began after this time, if only a range up to `at_ms` is known, as in an attached cluster.
+    pub earliest_ms: Option<u64>,
     /// How: [`BrokerState::Killed`], `PowerLost`, `Stopped`, `Suspended` or `Crashed`.
     pub state: BrokerState,
     /// Partitions of users that have a new leader because of it.
     pub elected: u32,
-    /// From the death to the last of those elections.
+    /// From the death to the last of those elections. If their times are ranges, this is the longest that it can have taken.
     pub took_ms: u64,
+    /// The shortest that it can have taken, if that is not known exactly.
+    pub took_at_least_ms: Option<u64>,
     /// When the controller will fence it, if it is not fenced yet.
     pub fence_at_ms: Option<u64>,
     /// When it was up again, if it is.

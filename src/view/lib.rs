@@ -45,7 +45,7 @@ mod topic_tree;
 mod topics;
 mod wall_clock;
 
-pub use attached::{AttachedClusterDataKind, AttachedClusterStatus, UnavailableClusterData};
+pub use attached::{AttachedClusterDataKind, AttachedClusterStatus, FaultPrompt, UnavailableClusterData};
 pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, NodeName, QuorumRoleView};
 pub use client_errors::{
@@ -352,6 +352,9 @@ pub struct PartitionHealthCounts {
     pub stalled: u32,
     /// Partitions with fewer in-sync replicas than replicas.
     pub missing_copy: u32,
+    /// The partitions that are under-replicated too, among those without a leader and those that stall.
+    #[serde(skip)]
+    pub under_replicated_and_worse: u32,
     /// All others.
     pub all_in_sync: u32,
     /// Bytes a second from producers.

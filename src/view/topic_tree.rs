@@ -127,6 +127,13 @@ impl ClusterView {
         });
         PartitionCount { user: all.saturating_sub(internal), internal }
     }
+
+    /// The number of under-replicated partitions, whatever other problem they have.
+    pub fn under_replicated_count(&self) -> PartitionCount {
+        let [all, internal] =
+            [self.totals, self.internal.totals].map(|counts| counts.missing_copy + counts.under_replicated_and_worse);
+        PartitionCount { user: all.saturating_sub(internal), internal }
+    }
 }
 
 #[cfg(test)]

@@ -66,7 +66,8 @@ fn describe_consumer_group(
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
     match ErrorCode::from_code(found.error_code) {
-        ErrorCode::GroupIdNotFound => Ok(None),
+        // A cluster lists the API even while its protocol is turned off, as that of consumer groups is in Kafka 3.9.
+        ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion => Ok(None),
         _ => check_error(group, found.error_code, found.error_message.as_ref())
             .map(|()| Some(from_consumer_group(found))),
     }
@@ -89,7 +90,7 @@ fn describe_streams_group(
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
     match ErrorCode::from_code(found.error_code) {
-        ErrorCode::GroupIdNotFound => Ok(None),
+        ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion => Ok(None),
         _ => {
             check_error(group, found.error_code, found.error_message.as_ref()).map(|()| Some(from_streams_group(found)))
         }

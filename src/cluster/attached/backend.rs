@@ -5,7 +5,9 @@
 //! Not here: the view (`observation`) and commands (`execute`).
 
 use super::execute::unsupported_reason;
+use super::faults::is_node_fault;
 use super::handle::{AttachedCluster, STALE_MS};
+use super::node_command::NodeCommand;
 use kafkarium_command::{
     Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, RunCommandDuration,
     command_docs, complete, parse_line,
@@ -32,14 +34,16 @@ pub struct AttachedBackend {
     paused_at_ms: Option<u64>,
     /// The age that the last view showed, in seconds.
     shown_age_s: Option<u64>,
+    /// The id of the prompt in the last view.
+    shown_prompt: Option<u64>,
 }
 
 /// The commands. Those that an attached cluster cannot execute come last, with the reason.
-fn offered_commands() -> Vec<CommandDoc> {
+fn offered_commands(node_command: Option<&NodeCommand>) -> Vec<CommandDoc> {
     let mut supported = Vec::new();
     let mut unsupported = Vec::new();
     for doc in command_docs().into_iter().filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str())) {
-        match parse_line(&doc.example).ok().as_ref().and_then(unsupported_reason) {
+        match parse_line(&doc.example).ok().and_then(|command| unsupported_reason(&command, node_command)) {
             Some(reason) => unsupported.push(CommandDoc { summary: format!("Not here: {reason}"), ..doc }),
             None => supported.push(doc),
         }
@@ -53,10 +57,11 @@ impl AttachedBackend {
     pub fn new(cluster: &AttachedCluster) -> AttachedBackend {
         AttachedBackend {
             cluster: cluster.clone(),
-            commands: offered_commands(),
+            commands: offered_commands(cluster.node_command().as_ref()),
             requests: ConsoleClientTasks::default(),
             paused_at_ms: None,
             shown_age_s: None,
+            shown_prompt: None,
         }
     }
 
@@ -88,6 +93,7 @@ impl ConsoleBackend for AttachedBackend {
         let effective = ViewRequest { at_ms: request.at_ms.or(self.paused_at_ms), ..request.clone() };
         let mut observed = self.cluster.inner.lock_state();
         let mut view = observed.build_view(&effective, now_ms);
+        self.shown_prompt = observed.faults.prompt().map(|prompt| prompt.id);
         let last_response_ms = observed.coverage.last_response_ms.unwrap_or(0);
         drop(observed);
         let stale_ms =
@@ -99,7 +105,13 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn poll_change(&mut self) -> ViewChangeLevel {
-        let change = self.cluster.inner.lock_state().observer.change_since_last_view();
+        let observed = self.cluster.inner.lock_state();
+        let change = observed.observer.change_since_last_view();
+        if observed.faults.prompt().map(|prompt| prompt.id) != self.shown_prompt {
+            return ViewChangeLevel::State;
+        }
+        drop(observed);
+
         let has_aged = self.shown_age_s != self.view_age_seconds();
         if has_aged { change.max(ViewChangeLevel::Progress) } else { change }
     }
@@ -137,9 +149,15 @@ impl ConsoleBackend for AttachedBackend {
         self.cluster.predict_effect(&parse_line(line).ok()?)
     }
 
-    fn inverse_command(&self, _line: &str) -> Option<String> {
-        // Only faults can be undone, and there are none here.
-        None
+    fn inverse_command(&self, line: &str) -> Option<String> {
+        let command = parse_line(line)
+            .ok()
+            .filter(|command| is_node_fault(command) && self.cluster.command_rejection_reason(command).is_none())?;
+        command.undo_command().map(|opposite| opposite.to_string())
+    }
+
+    fn confirm_faults(&mut self, is_confirmed: bool) {
+        self.cluster.confirm_faults(is_confirmed);
     }
 
     fn preview_deletion(&self, line: &str) -> Option<DeleteCommandPreview> {
@@ -216,7 +234,7 @@ mod tests {
 
     #[test]
     fn supported_commands_are_listed_first() {
-        let commands = offered_commands();
+        let commands = offered_commands(None);
         let place = |name: &str| commands.iter().position(|doc| doc.name == name).expect("a command");
         assert!(place("topic create") < place("kill") && place("drain") < place("link cut"));
         assert!(commands[place("kill")].summary.starts_with("Not here: that takes the machines"));

@@ -5,7 +5,9 @@
 //!
 //! Not here: the requests (`admin`).
 
+use super::faults::{is_node_fault, node_fault_refusal};
 use super::handle::AttachedCluster;
+use super::node_command::NodeCommand;
 use super::status;
 use crate::incident::CHANGE_REFUSAL;
 use kafkarium_admin::Transport;
@@ -17,12 +19,13 @@ use kafkarium_cluster::published_incident::MEASUREMENTS;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand, ElectCommand,
-    ProduceOrStopCommand, Reply, UserLoginFaultCommand, resolve_selector,
+    LinkFaultCommand, ProduceOrStopCommand, Reply, UserLoginFaultCommand, resolve_selector,
 };
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::BrokerState;
 use kafkarium_workload::commands::{self, WorkloadLauncher};
 use serde_json::json;
 use std::time::Duration;
@@ -33,16 +36,25 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why a command cannot run on a cluster that another program hosts; `None`: it can.
-pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
+pub fn unsupported_reason(command: &Command, node_command: Option<&NodeCommand>) -> Option<&'static str> {
+    if let Some(node_command) = node_command.filter(|_| is_node_fault(command)) {
+        return node_fault_refusal(command, node_command);
+    }
+
     Some(match command {
         Command::Stop { .. }
         | Command::Kill { .. }
-        | Command::Powerloss { .. }
-        | Command::Wipe { .. }
         | Command::Suspend { .. }
         | Command::Resume { .. }
         | Command::Start { .. }
-        | Command::Restart { .. }
+        | Command::Restart { .. } => {
+            "that takes the machines that its brokers run on, and --node-command says how to reach them"
+        }
+        Command::Link(LinkFaultCommand::Cut { .. } | LinkFaultCommand::Heal { .. }) => {
+            "that takes the machines that its brokers run on, and a --node-command with {peer}"
+        }
+        Command::Powerloss { .. }
+        | Command::Wipe { .. }
         | Command::Chaos { .. }
         | Command::Broker(BrokerCommand::Add | BrokerCommand::Remove { .. })
         | Command::Disk(_)
@@ -100,11 +112,32 @@ impl AttachedCluster {
 
     /// Why a command is refused here.
     pub(super) fn command_rejection_reason(&self, command: &Command) -> Option<String> {
-        match unsupported_reason(command) {
+        let node_command = self.node_command();
+        match unsupported_reason(command, node_command.as_ref()) {
+            // A cluster that may not be changed gets no node command, whatever its options say.
+            Some(_) if is_node_fault(command) && self.inner.is_read_only && !self.runs_incident() => {
+                self.read_only_reason()
+            }
             Some(_) if self.runs_incident() => (!MEASUREMENTS.contains(command)).then(|| CHANGE_REFUSAL.to_owned()),
             Some(reason) => Some(format!("{} is not hosted by kafkarium: {reason}", self.inner.options.name)),
             None => self.read_only_reason().filter(|_| is_mutating(command)),
         }
+    }
+
+    /// The command that stops and starts its nodes.
+    pub fn node_command(&self) -> Option<NodeCommand> {
+        self.inner.lock_state().faults.node_command.clone()
+    }
+
+    /// The brokers that answer.
+    pub fn responding_brokers(&self) -> Vec<BrokerId> {
+        let cards = self.inner.lock_state().observer.broker_cards(0);
+        cards.into_iter().filter(|card| card.state == BrokerState::Running).map(|card| card.id).collect()
+    }
+
+    /// Whether the cluster has a topic.
+    pub fn has_topic(&self, name: &str) -> bool {
+        self.inner.lock_state().observer.metadata_image().topic_ids.contains_key(name)
     }
 
     /// The number of known brokers.
@@ -123,6 +156,11 @@ impl AttachedCluster {
     /// # Errors
     /// If there is none, or it is not known which it is.
     pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        // Clients cannot tell a broker that was killed from one that is cut off, so only those of the node command count.
+        let downed = self.downed_nodes();
+        if *selector == BrokerSelector::Killed && !downed.is_empty() {
+            return Ok(downed);
+        }
         self.inner.lock_state().observer.resolve_brokers(selector)
     }
 
@@ -162,6 +200,7 @@ impl AttachedCluster {
         };
         let mut clients = &self.inner.workload;
         match &command {
+            command if is_node_fault(command) => self.execute_node_fault(command),
             Command::Status { why: true } => self.status_with_diagnosis(None).1,
             Command::Status { why: false } | Command::Broker(_) => status::cluster_status(self).1,
             Command::Wait { predicate, within } => {
@@ -288,8 +327,8 @@ mod tests {
             ["kill 1", "suspend 1", "link cut 1 2", "disk full 1", "speed 0.5", "heal", "chaos", "demo", "broker add"]
         {
             let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-            assert!(unsupported_reason(&command).is_some(), "{line}");
+            assert!(unsupported_reason(&command, None).is_some(), "{line}");
         }
-        assert_eq!(unsupported_reason(&parse_line("broker list").expect("a command")), None);
+        assert_eq!(unsupported_reason(&parse_line("broker list").expect("a command"), None), None);
     }
 }

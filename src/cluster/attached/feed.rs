@@ -16,8 +16,8 @@ use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{
-    BrokerEvent, BrokerSnapshot, CausalEventId, EventKind, GroupCoordinatorEvent, PartitionElectionReason, QuorumRole,
-    ReplicaLogOutline,
+    BrokerEvent, BrokerSnapshot, CausalEventId, EventKind, FencingReason, GroupCoordinatorEvent,
+    PartitionElectionReason, QuorumRole, ReplicaLogOutline,
 };
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{ClusterTime, HostEventDescription, Observer};
@@ -26,8 +26,6 @@ use kafkarium_view::{AttachedClusterDataKind, BrokerState, TimelineEventKind as 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Why a broker is silent that metadata omits, because the controller fenced it.
-const NOT_LISTED: &str = "the cluster does not name it any more";
 /// A client that was given no port.
 const NO_PORT: u16 = 0;
 /// A new leader proves for this long that there is a controller, also if DescribeQuorum fails, in milliseconds.
@@ -45,6 +43,12 @@ pub(super) struct PolledClusterEventEmitter {
     controller_seen_ms: Option<u64>,
     /// The reported state of each broker.
     states: BTreeMap<BrokerId, BrokerState>,
+    /// When each broker that answers was reported as running.
+    responsive_since_ms: BTreeMap<BrokerId, u64>,
+    /// What the node command has done to nodes. It is their state while they do not answer.
+    pub(super) known_states: BTreeMap<BrokerId, BrokerState>,
+    /// The nodes that have answered again after an outage.
+    returned: BTreeSet<BrokerId>,
     /// The events of brokers that fell silent.
     unresponsive_events: BTreeMap<BrokerId, CausalEventId>,
     /// Brokers that have been silent since the first response of the cluster.
@@ -78,6 +82,20 @@ fn election_reason(
 }
 
 impl PolledClusterEventEmitter {
+    /// The reported state of a node.
+    pub(super) fn state_of(&self, node: BrokerId) -> Option<&BrokerState> {
+        self.states.get(&node)
+    }
+
+    /// Whether an outage of a node has ended since [`Self::forget_return`].
+    pub(super) fn has_returned(&self, node: BrokerId) -> bool {
+        self.returned.contains(&node)
+    }
+
+    pub(super) fn forget_return(&mut self, node: BrokerId) {
+        self.returned.remove(&node);
+    }
+
     /// Reports new responses to the observer.
     pub(super) fn report_changes(
         &mut self,
@@ -90,7 +108,9 @@ impl PolledClusterEventEmitter {
         observer.set_real_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
         self.report_nodes(&poller.remote, observer);
         self.report_liveness(poller, observer);
-        let has_changed = self.report_metadata_if_new(poller, observer, now_ms);
+        observer.set_unlimited_min_isr(poller.remote.has_unlimited_min_isr());
+        let is_correction = std::mem::take(&mut poller.remote.is_first_metadata_corrected);
+        let has_changed = self.report_metadata_if_new(poller, observer, now_ms, is_correction);
         self.report_controller_change(&poller.remote, observer, now_ms);
         for text in std::mem::take(&mut poller.remote.config_changes) {
             observer.record_host_event(HostEventDescription {
@@ -132,6 +152,10 @@ impl PolledClusterEventEmitter {
             if let Some(disk) = poller.remote.disks.get(&broker) {
                 observer.set_disk_usage(broker, *disk);
             }
+            observer.set_failed_log_dirs(broker, poller.remote.failed_log_dirs.get(&broker).map_or(&[], Vec::as_slice));
+
+            let claimed = poller.remote.stale_leaderships.get(&broker).into_iter().flat_map(BTreeMap::keys);
+            observer.set_stale_leaderships(broker, claimed.copied().collect());
         }
         if has_changed {
             poller.remote.prune_stale_replicas();
@@ -197,12 +221,16 @@ impl PolledClusterEventEmitter {
                 // The metadata from before its return may still name it as a leader.
                 (None, false) if poller.remote.returning_brokers.contains(&id) => None,
                 (None, false) if poller.responding.contains_key(&id) => Some(BrokerState::Running),
-                (None, false) if poller.remote.nodes.get(&id).is_none_or(|node| !node.is_listed) => silent(NOT_LISTED),
+                (None, false) if !poller.remote.nodes.contains_key(&id) => {
+                    silent(BrokerState::NOT_LISTED).filter(|_| !poller.is_locating_brokers())
+                }
+                (None, false) if !poller.remote.is_listed(id) => None,
                 // Too many to ask at once: the metadata names only brokers that are not fenced.
                 (None, false) if poller.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX => Some(BrokerState::Running),
                 (None, false) => None,
             };
             let Some(state) = state else { continue };
+            let state = self.known_states.get(&id).filter(|_| state.is_dead()).cloned().unwrap_or(state);
             let before = self.states.get(&id);
             // A broker with another error is in the same outage. A controller changes its reason when the quorum returns.
             if before
@@ -210,23 +238,39 @@ impl PolledClusterEventEmitter {
             {
                 continue;
             }
-            let was_silent = before.is_some_and(BrokerState::is_dead);
+            let was_silent = before.is_some_and(|before| !before.is_responsive());
+
+            // A node that was started is not back before it answers, and until then its outage stays what it was.
+            if !state.is_responsive()
+                && before.is_some_and(|before| was_silent && !matches!(before, BrokerState::Silent { .. }))
+                && !self.known_states.contains_key(&id)
+            {
+                continue;
+            }
+
             let last_response_ms = poller
                 .unresponsive
                 .get(&id)
                 .map_or_else(|| poller.responding.get(&id).copied(), |one| one.last_response_ms);
             observer.set_earliest_event_time(before.and(last_response_ms.or(self.metadata_ms)));
             let event = observer.set_broker_state(id, state.clone(), None);
-            if state.is_dead() {
+            if !state.is_responsive() {
                 self.unresponsive_events.insert(id, event);
                 self.unresponsive_from_start.extend(before.is_none().then_some(id));
             } else if was_silent {
                 self.unresponsive_events.remove(&id);
                 self.unresponsive_from_start.remove(&id);
-                let kind = EventKind::BrokerUnfenced { broker: id };
-                self.emit_event(observer, CausalEventId::HOST, None, kind);
+                self.returned.insert(id);
+                if is_controller_only || poller.remote.is_listed(id) {
+                    self.emit_event(observer, CausalEventId::HOST, None, EventKind::BrokerUnfenced { broker: id });
+                }
             }
             observer.set_earliest_event_time(None);
+
+            match state.is_responsive() {
+                true => self.responsive_since_ms.insert(id, observer.time().at_ms),
+                false => self.responsive_since_ms.remove(&id),
+            };
             self.states.insert(id, state);
         }
     }
@@ -237,8 +281,15 @@ impl PolledClusterEventEmitter {
         observer.apply_event(&BrokerEvent { id, cause, at, kind });
     }
 
-    /// Reports the events between the previous and the newest metadata, then the metadata. Returns whether it is new.
-    fn report_metadata_if_new(&mut self, poller: &ClusterPoller, observer: &mut Observer, now_ms: u64) -> bool {
+    /// Reports the events between the previous and the newest metadata, then the metadata. Returns whether it is new. `is_correction`: the
+    /// previous metadata was the first, and already outdated.
+    fn report_metadata_if_new(
+        &mut self,
+        poller: &ClusterPoller,
+        observer: &mut Observer,
+        now_ms: u64,
+        is_correction: bool,
+    ) -> bool {
         let remote = &poller.remote;
         let before = std::mem::replace(&mut self.image, Arc::clone(&remote.image));
         let metadata_ms = std::mem::replace(&mut self.metadata_ms, remote.metadata_ms);
@@ -255,7 +306,7 @@ impl PolledClusterEventEmitter {
             return false;
         }
         // What the first metadata contains happened before it.
-        if metadata_ms.is_some() {
+        if metadata_ms.is_some() && !is_correction {
             observer.set_earliest_event_time(complete_until_ms.or(Some(0)).filter(|until_ms| *until_ms < now_ms));
             self.report_metadata_changes(&before, poller, observer);
             observer.set_earliest_event_time(None);
@@ -276,6 +327,8 @@ impl PolledClusterEventEmitter {
             let kind = EventKind::TopicCreated { topic: topic.name.clone(), id: *id, partitions };
             self.emit_event(observer, CausalEventId::HOST, None, kind);
         }
+        self.report_fencing(before, observer);
+
         let both = |id: &PartitionId| Some((*id, before.partition(*id)?, after.partition(*id)?));
         let changed: Vec<_> = delta.partitions.iter().filter_map(both).collect();
         if changed.iter().any(|(_, old, new)| old.leader_epoch != new.leader_epoch) {
@@ -294,6 +347,23 @@ impl PolledClusterEventEmitter {
     /// The event that a broker fell silent, if it did.
     fn unresponsive_event_id(&self, broker: &BrokerId) -> Option<CausalEventId> {
         self.unresponsive_events.get(broker).copied()
+    }
+
+    /// Reports the brokers that were fenced or unfenced while they kept answering. The others have the events of their outage.
+    fn report_fencing(&self, before: &MetadataImage, observer: &mut Observer) {
+        for (&broker, now) in &self.image.brokers {
+            let has_changed = before.brokers.get(&broker).is_some_and(|before| before.fenced != now.fenced);
+            let has_answered_before =
+                self.responsive_since_ms.get(&broker).is_some_and(|since_ms| *since_ms < observer.time().at_ms);
+            if !has_changed || !has_answered_before {
+                continue;
+            }
+
+            // Clients cannot see the reason, and no text depends on it.
+            let fenced = EventKind::BrokerFenced { broker, reason: FencingReason::SessionExpired };
+            let kind = if now.fenced { fenced } else { EventKind::BrokerUnfenced { broker } };
+            self.emit_event(observer, CausalEventId::HOST, None, kind);
+        }
     }
 
     /// Reports a partition's new leader, if it has one.

@@ -1,6 +1,8 @@
 //! [`AttachedCluster`]: the handle, and the task that observes the cluster while a handle exists.
 
+use super::faults::InjectedFaults;
 use super::feed::PolledClusterEventEmitter;
+use super::node_command::NodeCommand;
 use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
 use super::remote_state::{MIN_ISR, PolledBroker};
 use kafkarium_admin::permissions::RequiredAcl;
@@ -9,7 +11,6 @@ use kafkarium_base::config::{ClusterConfig, Timing};
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind};
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_faults::FaultSet;
 use kafkarium_net::address::{BrokerAddress, format_host_port};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -89,10 +90,14 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) request_count: u64,
     /// Every broker in the metadata has answered once, or counts as silent.
     pub(super) is_complete: bool,
-    /// Every broker that answers has reported the space of its disks, if it can.
+    /// The metadata is that of the best source among the brokers that answer.
+    pub(super) has_compared_brokers: bool,
+    /// Every broker that answers has reported its disks, if it can, and the settings of topics were requested.
     pub(super) knows_disks: bool,
     /// DescribeQuorum has a result, is denied, or keeps timing out.
     pub(super) knows_quorum: bool,
+    /// No broker that answers reaches a controller, or none answers.
+    pub(super) lacks_controller: bool,
     pub(super) has_responding_broker: bool,
     /// Every address has failed: no broker answers there, or none accepts us.
     is_unreachable: bool,
@@ -121,8 +126,7 @@ pub(super) struct AttachedObserverState {
     pub(super) feed: PolledClusterEventEmitter,
     pub(super) coverage: AttachedClusterPollStatus,
     pub(super) scope: AttachedClusterPollScope,
-    /// The faults of the program's own background consumers.
-    pub(super) consumer_faults: FaultSet,
+    pub(super) faults: InjectedFaults,
     /// The groups in view are those with the greatest lag.
     sorts_by_lag: bool,
     /// The rates of whole topics are in view.
@@ -219,7 +223,9 @@ impl AttachedCluster {
         let handle = runtime.handle().clone();
         let driver = {
             let _context = runtime.enter();
-            TcpClientDriver::from_config(ClusterPoller::new(options.requests_per_s), options.config.clone())
+            let poller =
+                ClusterPoller::new(options.requests_per_s).with_bootstrap_servers(options.config.addresses.clone());
+            TcpClientDriver::from_config(poller, options.config.clone())
         };
         let status = AttachedClusterStatus {
             may_change,
@@ -256,6 +262,11 @@ impl AttachedCluster {
         let mut observed = self.inner.lock_state();
         observed.needs_refresh = true;
         observed.coverage.attached.is_loading = true;
+    }
+
+    /// What the cluster is called here.
+    pub fn name(&self) -> &str {
+        &self.inner.options.name
     }
 
     /// Waits until every broker in the metadata has answered once or counts as silent, for `limit` at most. Returns false if none has answered.
@@ -327,7 +338,7 @@ impl AttachedObserverState {
             feed: PolledClusterEventEmitter::default(),
             coverage: AttachedClusterPollStatus { attached, ..AttachedClusterPollStatus::default() },
             scope: AttachedClusterPollScope::default(),
-            consumer_faults: FaultSet::default(),
+            faults: InjectedFaults::default(),
             sorts_by_lag: false,
             shows_topic_rates: false,
             polls_everything: false,
@@ -342,6 +353,9 @@ impl AttachedObserverState {
     /// Applies new responses, and the results of our own loads.
     fn update(&mut self, poller: &mut ClusterPoller, workload: &WorkloadTasks, now_ms: u64) {
         poller.remote.set_generations(&workload.group_generations());
+        if self.faults.node_command.is_some() {
+            self.refresh_faults(now_ms);
+        }
         self.feed.report_changes(poller, &mut self.observer, now_ms, wall_ms());
         if workload.take_throttles_cleared() {
             let text = "throttles that an earlier move had left are removed".to_owned();
@@ -385,6 +399,8 @@ impl AttachedObserverState {
         let is_unavailable = |kind| remote.unavailable.contains_key(&kind);
         coverage.knows_quorum =
             remote.quorum.is_some() || remote.lacks_controller() || is_unavailable(AttachedClusterDataKind::Quorum);
+        coverage.has_compared_brokers = poller.has_compared_brokers();
+
         // Only a controller lists reassignments.
         let knows_reassignments = remote.reassignment_count.is_some()
             || remote.lacks_controller()
@@ -392,9 +408,11 @@ impl AttachedObserverState {
         coverage.is_complete = remote.metadata_ms.is_some()
             && remote.nodes.keys().all(is_known)
             && coverage.knows_quorum
+            && coverage.has_compared_brokers
             && knows_reassignments;
         coverage.has_responding_broker = !poller.responding.is_empty();
-        coverage.knows_disks |= coverage.is_complete && poller.has_polled_log_dirs();
+        coverage.lacks_controller = remote.lacks_controller() || !coverage.has_responding_broker;
+        coverage.knows_disks |= coverage.is_complete && poller.has_polled_disks_and_settings();
         coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
         coverage.settings.clone_from(&remote.settings);
         let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
@@ -513,11 +531,18 @@ impl AttachedObserverState {
             let settings = self.coverage.settings.get(&*xray.name.topic);
             let min_isr = settings.into_iter().flat_map(|settings| settings.iter()).find(|one| one.name == MIN_ISR);
             let min_isr = min_isr.and_then(|setting| setting.value.as_ref()?.parse::<usize>().ok()).unwrap_or(0);
-            xray.min_isr = u32::try_from(min_isr.min(xray.replicas.len())).unwrap_or(0);
+            let limit = xray.replicas.len().max(xray.min_isr as usize);
+            xray.min_isr = u32::try_from(min_isr.min(limit)).unwrap_or(0);
         }
         let last_response_age_ms =
             self.coverage.last_response_ms.map(|last_response_ms| now_ms.saturating_sub(last_response_ms));
-        view.host.attached = Some(AttachedClusterStatus { last_response_age_ms, ..self.coverage.attached.clone() });
+        view.host.can.faults = self.faults.node_command.is_some();
+        view.host.attached = Some(AttachedClusterStatus {
+            last_response_age_ms,
+            cuts_links: self.faults.node_command.as_ref().is_some_and(NodeCommand::cuts_links),
+            fault_prompt: self.faults.prompt().cloned(),
+            ..self.coverage.attached.clone()
+        });
         view
     }
 

@@ -16,14 +16,16 @@ mod api;
 mod assessment_tests;
 mod backend;
 mod budget;
-mod consumer_faults;
+
 #[cfg(test)]
 mod diagnosis_tests;
 mod execute;
+mod faults;
 mod feed;
 mod forecast;
 mod handle;
 mod incident;
+mod node_command;
 mod pipelines;
 mod poller;
 mod preview;
@@ -36,4 +38,5 @@ mod tests;
 pub use backend::AttachedBackend;
 pub use execute::unsupported_reason;
 pub use handle::{AttachOptions, AttachedCluster};
+pub use node_command::NodeCommand;
 pub use status::ClusterHealth;

@@ -8,7 +8,7 @@ use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::describe_producers_request::TopicRequest as ProducersOfTopic;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
+use kafka_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::protocol::StrBytes;
@@ -72,11 +72,19 @@ pub(super) fn build_describe_quorum() -> Request {
     Request::DescribeQuorum(m::DescribeQuorumRequest::default().with_topics(vec![topic]))
 }
 
-/// The eligible leader replicas of topics (KIP-966).
-pub(super) fn build_describe_topic_partitions(topics: &[String]) -> Request {
+/// The eligible leader replicas of topics (KIP-966), from the partition at which the last response has ended.
+pub(super) fn build_describe_topic_partitions(topics: &[String], cursor: Option<Cursor>) -> Request {
+    // A cursor has to name one of the topics.
+    let cursor = cursor.filter(|cursor| topics.iter().any(|name| name == cursor.topic_name.0.as_str()));
     let topics = topics.iter().map(|name| TopicRequest::default().with_name(to_topic_name(name))).collect();
-    let request = m::DescribeTopicPartitionsRequest::default();
-    Request::DescribeTopicPartitions(request.with_topics(topics).with_response_partition_limit(PARTITIONS_MAX))
+
+    let request = m::DescribeTopicPartitionsRequest::default().with_topics(topics).with_cursor(cursor);
+    Request::DescribeTopicPartitions(request.with_response_partition_limit(PARTITIONS_MAX))
+}
+
+/// All brokers with their addresses, including the fenced ones that metadata omits (KIP-1073).
+pub(super) fn build_describe_cluster() -> Request {
+    Request::DescribeCluster(m::DescribeClusterRequest::default().with_include_fenced_brokers(true))
 }
 
 pub(super) fn build_list_reassignments() -> Request {

@@ -6,13 +6,15 @@ use kafkarium_cluster::execute::{ClusterStatus, LAG_TREND, STALL_TREND_MS, Statu
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_view::assessment::{Finding, Problem, assess};
-use kafkarium_view::{AttachedClusterStatus, BrokerState, PartitionHealthCounts, UnavailableClusterData, ViewRequest};
+use kafkarium_view::{
+    AttachedClusterStatus, BrokerState, DiagnosisCause, PartitionHealthCounts, UnavailableClusterData, ViewRequest,
+};
 use serde_json::{Value, json};
 use std::time::Duration;
 
 /// How long `status` waits for the space of the disks. In a large cluster it knows only some by then.
 const DISKS_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long it waits for DescribeQuorum, which has to time out twice if there is no controller.
+/// How long it waits for DescribeQuorum, which has to time out on every broker if there is no controller.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The health of a cluster, in one word.
@@ -39,7 +41,7 @@ impl ClusterHealth {
 
 /// A cluster's health, and a summary.
 pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply) {
-    cluster.inner.wait_until(QUORUM_TIMEOUT, |observed| {
+    let knows_quorum = cluster.inner.wait_until(QUORUM_TIMEOUT, |observed| {
         observed.coverage.knows_quorum || !observed.coverage.has_responding_broker
     });
     let now_ms = cluster.inner.now_ms();
@@ -47,7 +49,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     let attached = view.host.attached.clone().unwrap_or_default();
     let name = &view.host.name;
     let totals = view.totals;
-    let up = view.brokers.iter().filter(|card| card.state == BrokerState::Running).count();
+    let up = view.brokers.iter().filter(|card| card.state.is_responsive()).count();
     // A broker that has not answered yet is not silent: another has named it.
     let is_silent = view.brokers.iter().all(|card| card.state.is_dead());
     let full_disks = cluster.inner.lock_state().observer.brokers_with_full_disk();
@@ -57,6 +59,9 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         () if findings.iter().any(|one| one.degrades_cluster() || one.problem == Problem::NoResponse) => {
             ClusterHealth::Degraded
         }
+
+        // A cluster may deny the request for its quorum, but one that does not answer it cannot fail over.
+        () if !knows_quorum => ClusterHealth::Degraded,
         () => ClusterHealth::Healthy,
     };
     let (controller, under_replicated) = {
@@ -77,6 +82,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     let describe_state = |state: &BrokerState| match state {
         // A client cannot see that a broker starts.
         BrokerState::Starting => "no answer yet".to_owned(),
+        BrokerState::Fenced => "fenced, but it answers clients".to_owned(),
         state => state.description(),
     };
     let counts = StatusPartitionCounts {
@@ -101,6 +107,10 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     if view.brokers.is_empty() {
         lines.extend(attached.connection_errors.iter().map(|(address, reason)| format!("{address}: {reason}")));
     }
+    lines.extend(findings.iter().filter_map(describe_hidden_problem));
+    if let Some(zombie) = &view.health.stale_leader {
+        data["zombie"] = json!({ "broker": zombie.broker.0, "partitions": zombie.count.total(), "example": zombie.name.to_string() });
+    }
     if status.partitions.is_some() {
         lines.extend(format_reassignment_progress(&totals));
         data["partitions"]["moving"] = json!(totals.moving);
@@ -118,6 +128,20 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
 fn describe_missing_controller(findings: &[Finding]) -> &'static str {
     let is_lost = findings.iter().any(|finding| matches!(finding.problem, Problem::NoController { .. }));
     if is_lost { "but no controller does" } else { "and the quorum is unknown" }
+}
+
+/// A line for a problem that degrades the cluster, and that the states of brokers and the counts of partitions do not show.
+fn describe_hidden_problem(finding: &Finding) -> Option<String> {
+    match &finding.problem {
+        Problem::StaleLeader(_) => Some(format!("zombie: {}", finding.symptom())),
+        Problem::Diagnosed(diagnosis)
+            if matches!(diagnosis.cause, DiagnosisCause::DiskFailed | DiagnosisCause::NotEnoughReplicas) =>
+        {
+            Some(finding.symptom())
+        }
+        Problem::Stalled { .. } => Some(finding.symptom()),
+        _ => None,
+    }
 }
 
 /// The progress of the reassignment; `None`: there is none.

@@ -7,7 +7,7 @@
 
 use super::incident::{IncidentBaseline, IncidentPlayer};
 use super::incident_progress::{IncidentProgress, IncidentRole};
-use super::lesson_backend::SharedIncident;
+use super::lesson_backend::ClusterLesson;
 use super::live_lesson::LiveLessonHost;
 use kafkarium_attached::AttachedCluster;
 use kafkarium_cluster::published_incident::{MEASUREMENTS, PublishedIncident};
@@ -184,7 +184,7 @@ fn refresh_student_page(cluster: &AttachedCluster, page: &Weak<Mutex<ClassPage>>
     }
 }
 
-impl SharedIncident for ClassIncident {
+impl ClusterLesson for ClassIncident {
     fn take_view(&self) -> Option<LessonView> {
         let mut page = lock(&self.page);
         page.has_changed = false;

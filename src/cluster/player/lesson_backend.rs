@@ -72,14 +72,18 @@ impl LessonSimRunner for InteractiveSim {
     }
 }
 
-/// An incident that runs on the user's cluster, which a class shares.
-pub trait SharedIncident: Send {
+/// A lesson that runs on the user's own cluster, or an incident there that a class shares.
+pub trait ClusterLesson: Send {
     /// Returns its page, and marks it as read. `None` while it is not known.
     fn take_view(&self) -> Option<LessonView>;
     /// Whether the page has changed since it was last read.
     fn has_changed(&self) -> bool;
     /// Whether views and replies have to hide faults and diagnoses.
     fn conceals_cause(&self) -> bool;
+    /// Whether its reader can end it, and keep the cluster.
+    fn can_be_left(&self) -> bool {
+        false
+    }
     fn handle_action(&self, action: &LessonReaderAction);
 }
 
@@ -88,8 +92,8 @@ pub struct LessonBackend<P, L> {
     base: P,
     /// The simulated cluster of the open lesson.
     lesson_sim: Option<L>,
-    /// The incident on the user's cluster.
-    pub shared_incident: Option<Box<dyn SharedIncident>>,
+    /// The lesson or incident on the user's cluster.
+    pub cluster_lesson: Option<Box<dyn ClusterLesson>>,
     /// The seed of the next incident; `None`: a random one.
     pub incident_seed: Option<u64>,
     /// The console shows another cluster than before.
@@ -166,7 +170,7 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
         LessonBackend {
             base,
             lesson_sim: None,
-            shared_incident: None,
+            cluster_lesson: None,
             incident_seed: None,
             has_switched: false,
             replies: Vec::new(),
@@ -226,13 +230,13 @@ impl<P: ConsoleBackend, L: LessonSimRunner> LessonBackend<P, L> {
         }
     }
 
-    /// The incident on the user's cluster, while the console shows that cluster.
-    fn shown_incident(&self) -> Option<&dyn SharedIncident> {
-        self.shared_incident.as_deref().filter(|_| self.lesson_sim.is_none())
+    /// The lesson or incident on the user's cluster, while the console shows that cluster.
+    fn shown_cluster_lesson(&self) -> Option<&dyn ClusterLesson> {
+        self.cluster_lesson.as_deref().filter(|_| self.lesson_sim.is_none())
     }
 
     fn conceals_cause(&self) -> bool {
-        self.shown_incident().is_some_and(SharedIncident::conceals_cause)
+        self.shown_cluster_lesson().is_some_and(ClusterLesson::conceals_cause)
     }
 
     fn push_error_reply(&mut self, line: String, reason: String) {
@@ -245,9 +249,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.has_switched = false;
         let mut view = self.active_backend_mut().view(request);
-        if let Some(page) = self.shown_incident().and_then(SharedIncident::take_view) {
+        if let Some(page) = self.shown_cluster_lesson().and_then(ClusterLesson::take_view) {
             let view = Arc::make_mut(&mut view);
-            view.host.attached.iter_mut().for_each(|attached| attached.may_change = false);
+            // Only the teacher changes the cluster of a class.
+            view.host.attached.iter_mut().for_each(|attached| attached.may_change &= page.incident.is_none());
             view.lesson = Some(page);
         }
         if self.conceals_cause() {
@@ -257,7 +262,7 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
     }
 
     fn poll_change(&mut self) -> ViewChangeLevel {
-        let has_changed = self.has_switched || self.shown_incident().is_some_and(SharedIncident::has_changed);
+        let has_changed = self.has_switched || self.shown_cluster_lesson().is_some_and(ClusterLesson::has_changed);
         if has_changed { ViewChangeLevel::State } else { self.active_backend_mut().poll_change() }
     }
 
@@ -296,6 +301,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
 
     fn request_refresh(&mut self) {
         self.active_backend_mut().request_refresh();
+    }
+
+    fn confirm_faults(&mut self, is_confirmed: bool) {
+        self.base.confirm_faults(is_confirmed);
     }
 
     fn complete_line(&self, line: &str) -> LineCompletion {
@@ -368,7 +377,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
                 self.switch_api(None);
                 self.has_switched = true;
             }
-            action => match self.shown_incident() {
+            LessonReaderAction::Leave if self.cluster_lesson.take_if(|lesson| lesson.can_be_left()).is_some() => {
+                self.has_switched = true
+            }
+            action => match self.shown_cluster_lesson() {
                 Some(incident) => incident.handle_action(&action),
                 None => self.active_backend_mut().apply_lesson_action(action),
             },

@@ -34,12 +34,12 @@ use kafkarium_sim::run::plan_file::FaultPlanFile;
 use kafkarium_view::lesson_model::Lesson;
 
 #[cfg(not(target_family = "wasm"))]
-pub use attached_host::{AttachedLessonHost, ExternalBrokerControlScript, unplayable_reason};
+pub use attached_host::{AttachedLessonHost, unplayable_reason};
 #[cfg(not(target_family = "wasm"))]
 pub use class::ClassIncident;
 pub use host::{LessonHost, initial_timeline, is_same_output, lesson_racks};
 pub use incident::{IncidentBaseline, IncidentPlayer, UnmetRepairRequirement};
-pub use lesson_backend::{LessonBackend, LessonSimRunner, SharedIncident, new_incident_seed};
+pub use lesson_backend::{ClusterLesson, LessonBackend, LessonSimRunner, new_incident_seed};
 #[cfg(not(target_family = "wasm"))]
 pub use live_lesson::{LiveLesson, LiveLessonHost};
 pub use outputs::fill_in_outputs;

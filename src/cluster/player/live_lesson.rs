@@ -1,10 +1,10 @@
-//! A lesson on a live cluster: it pauses as every lesson does, and the cluster continues meanwhile.
+//! A lesson on a live or an attached cluster: it pauses as every lesson does, and the cluster continues meanwhile.
 //!
 //! Invariants: one thread plays it, a step at a time. No view waits for a broker.
 //!
 //! Not here: going back, which is impossible with real sockets, and simulated clusters (`sim_lesson`).
 
-use crate::{LessonHost, LessonSession};
+use crate::{ClusterLesson, LessonHost, LessonSession};
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_live::{LiveCluster, LiveLessonDriver};
@@ -75,14 +75,14 @@ impl LiveLesson {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn open(lesson: Arc<Lesson>, cluster: LiveCluster) -> std::io::Result<LiveLesson> {
+    pub fn open(lesson: Arc<Lesson>, mut host: impl LessonHost + Send + 'static) -> std::io::Result<LiveLesson> {
         let progress = LessonSession::new(lesson);
         let shared_view = Arc::new(Mutex::new(SharedLessonView { view: progress.view(), is_new: true }));
         let (actions, receiver) = channel();
         let thread_view = Arc::clone(&shared_view);
         std::thread::Builder::new()
             .name("lesson".to_owned())
-            .spawn(move || run_lesson(progress, &mut LiveLessonHost::new(cluster), &receiver, &thread_view))?;
+            .spawn(move || run_lesson(progress, &mut host, &receiver, &thread_view))?;
         Ok(LiveLesson { actions, shared_view })
     }
 }
@@ -104,10 +104,32 @@ impl LiveLessonDriver for LiveLesson {
     }
 }
 
+impl ClusterLesson for LiveLesson {
+    fn take_view(&self) -> Option<LessonView> {
+        Some(LiveLessonDriver::take_view(self))
+    }
+
+    fn has_changed(&self) -> bool {
+        LiveLessonDriver::has_changed(self)
+    }
+
+    fn conceals_cause(&self) -> bool {
+        false
+    }
+
+    fn can_be_left(&self) -> bool {
+        true
+    }
+
+    fn handle_action(&self, action: &LessonReaderAction) {
+        self.send_action(action.clone());
+    }
+}
+
 /// Plays a lesson until its handle is dropped.
 fn run_lesson(
     mut progress: LessonSession,
-    host: &mut LiveLessonHost,
+    host: &mut dyn LessonHost,
     actions: &Receiver<LessonReaderAction>,
     shared_view: &Mutex<SharedLessonView>,
 ) {
@@ -136,7 +158,7 @@ fn run_lesson(
 }
 
 /// Executes the next lines and shows the text after them, up to the next stop.
-fn play_until_stop(progress: &mut LessonSession, host: &mut LiveLessonHost, show: &impl Fn(&LessonSession)) {
+fn play_until_stop(progress: &mut LessonSession, host: &mut dyn LessonHost, show: &impl Fn(&LessonSession)) {
     loop {
         while progress.begin_line().is_some() {
             show(progress);

@@ -1,6 +1,6 @@
-//! `clusters.toml`: the names of clusters, with a table for each. Its keys are those of Kafka's clients and three
-//! others: `config` names a client configuration with the other settings, `read-only` allows or forbids changes, and a
-//! password can have the suffix `.env`, `.file` or `.command`.
+//! `clusters.toml`: the names of clusters, with a table for each. Its keys are those of Kafka's clients and a few
+//! others: `config` names a client configuration with the other settings, `read-only` allows or forbids changes,
+//! `node-command` stops and starts its nodes, and a password can have the suffix `.env`, `.file` or `.command`.
 //!
 //! Invariants: a change keeps everything else in the file, comments included. Other users cannot read a file that is
 //! created here.
@@ -22,6 +22,7 @@ pub(crate) const PATH_VARIABLE: &str = "KAFKARIUM_CLUSTERS";
 const DEFAULT_PATH: &str = "kafkarium/clusters.toml";
 const CONFIG: &str = "config";
 const READ_ONLY: &str = "read-only";
+const NODE_COMMAND: &str = "node-command";
 
 /// A cluster's entry in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -134,6 +135,7 @@ impl ClustersFile {
         for (key, text) in pairs {
             match key.as_str() {
                 CONFIG => {}
+                NODE_COMMAND => settings.node_command = Some(text),
                 READ_ONLY => {
                     let is_read_only =
                         text.parse().map_err(|_| format!("{location}: read-only is neither true nor false"))?;

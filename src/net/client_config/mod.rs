@@ -108,6 +108,8 @@ pub struct ClientProperties {
     exposure_warning: Option<String>,
     /// Whether the cluster may be changed, if the configuration defines it.
     pub is_read_only: Option<bool>,
+    /// The node command of the cluster's entry. A file of client settings cannot have one.
+    pub node_command: Option<String>,
 }
 
 impl std::fmt::Debug for ClientProperties {

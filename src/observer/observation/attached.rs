@@ -38,6 +38,28 @@ impl Observer {
         self.brokers.set_refusing(brokers);
     }
 
+    /// Sets the log directories of a running broker that have failed.
+    pub fn set_failed_log_dirs(&mut self, broker: BrokerId, paths: &[String]) {
+        if self.brokers.set_failed_log_dirs(broker, paths) {
+            self.changes.record_state_change();
+        }
+    }
+
+    /// Sets the partitions that a broker leads by its own metadata, and that have another leader in a later epoch.
+    pub fn set_stale_leaderships(&mut self, broker: BrokerId, partitions: Vec<PartitionId>) {
+        if self.brokers.set_stale_leaderships(broker, partitions) {
+            self.changes.record_state_change();
+        }
+    }
+
+    /// Sets whether the brokers require all of `min.insync.replicas` even of a partition with fewer replicas, as Kafka does before 3.7.
+    pub fn set_unlimited_min_isr(&mut self, is_unlimited: bool) {
+        if self.partitions.has_unlimited_min_isr != is_unlimited {
+            self.partitions.has_unlimited_min_isr = is_unlimited;
+            self.refresh_min_isr(&Arc::clone(self.metadata.image()));
+        }
+    }
+
     /// Sets how often high watermarks are requested.
     pub fn set_offsets_period_ms(&mut self, period_ms: u64) {
         self.partitions.set_poll_period_ms(period_ms);

@@ -127,26 +127,40 @@ impl<'a> HealthReader<'a> {
         })
     }
 
-    /// A fenced broker that acts as the leader of partitions that have another one.
+    /// A broker that acts as the leader of partitions that have another one.
     fn stale_leader(&self) -> Option<StaleLeader> {
-        // The brokers of an attached cluster do not report their roles.
-        let mut fenced = self.brokers.iter().filter(|broker| !self.is_attached && broker.state == BrokerState::Fenced);
-
-        fenced.find_map(|broker| {
-            let is_stale = |partition: &&ObservedPartition| {
-                partition.state.leader.is_some_and(|leader| leader != broker.id)
-                    && self.time.at_ms >= partition.leader_since_ms + METADATA_DELAY_MS
-                    && partition.state.replicas.contains(&broker.id)
-                    && partition.replica_report(broker.id).is_some_and(|report| report.role == ReplicaRole::Leader)
-            };
-            let unhealthy = self.partitions.unhealthy().filter_map(|id| self.partitions.get(id));
-            let names: Vec<&PartitionName> = unhealthy.filter(is_stale).map(|partition| &partition.name).collect();
-
+        self.brokers.iter().filter(|broker| broker.state.is_responsive()).find_map(|broker| {
+            let names: Vec<&PartitionName> =
+                self.stale_leaderships(broker).into_iter().map(|partition| &partition.name).collect();
             let name = (*names.iter().min_by_key(|name| name.is_internal())?).clone();
+
             let internal = names.iter().filter(|name| name.is_internal()).count() as u32;
             let count = PartitionCount { user: names.len() as u32 - internal, internal };
             Some(StaleLeader { name, broker: broker.id, count })
         })
+    }
+
+    fn stale_leaderships(&self, broker: &ObservedBroker) -> Vec<&'a ObservedPartition> {
+        let is_replaced =
+            |partition: &&ObservedPartition| partition.state.leader.is_some_and(|leader| leader != broker.id);
+
+        // The brokers of an attached cluster do not report their roles, but their metadata shows them.
+        if self.is_attached || broker.state != BrokerState::Fenced {
+            return broker
+                .stale_leaderships
+                .iter()
+                .filter_map(|id| self.partitions.get(*id))
+                .filter(is_replaced)
+                .collect();
+        }
+
+        let acts_as_leader = |partition: &&ObservedPartition| {
+            self.time.at_ms >= partition.leader_since_ms + METADATA_DELAY_MS
+                && partition.state.replicas.contains(&broker.id)
+                && partition.replica_report(broker.id).is_some_and(|report| report.role == ReplicaRole::Leader)
+        };
+        let unhealthy = self.partitions.unhealthy().filter_map(|id| self.partitions.get(id));
+        unhealthy.filter(is_replaced).filter(acts_as_leader).collect()
     }
 
     /// The recent outage that matters most: one that still lasts first, then that of a broker before a controller's, then the newest.

@@ -181,9 +181,14 @@ impl<'a> ReportReader<'a> {
             let lag = Some(one.lag);
             report.offsets.push(CommittedOffsetReport { topic, partition, committed: one.start, high_watermark, lag });
         }
-        report.lag = report
-            .lag
-            .filter(|_| !self.is_attached || self.clients.group_lag(&group.name) != AttachedGroupLag::Pending);
+
+        // An old committed offset and a new end would give a lag that the group does not have.
+        if self.is_attached && self.clients.group_lag(&group.name) == AttachedGroupLag::Pending {
+            report.lag = None;
+        }
+        if self.is_attached && self.groups.has_stale_offsets(&group.name, self.time.at_ms) {
+            report.offsets.iter_mut().for_each(|offset| offset.lag = None);
+        }
         report
     }
 }

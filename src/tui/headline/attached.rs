@@ -2,12 +2,18 @@
 
 use super::sentence::{HeadlineSpan, StatusHeadline, error_span, fit_sentences, new_headline, plain_span, strong_span};
 use crate::numbers::{format_cluster_time, format_duration, pluralize};
-use kafkarium_view::{ClusterView, NodeName};
+use kafkarium_view::{BrokerState, ClusterView, NodeName};
 
 /// A broker has not responded since the console attached. When it failed is unknown.
-pub(super) fn down_since_attach_headline(node: NodeName, effects: &[HeadlineSpan]) -> StatusHeadline {
-    let subject = strong_span(format!("{node:#} does not answer."));
-    let further = [effects, &[plain_span("It has been silent since this console connected.")]].concat();
+pub(super) fn down_since_attach_headline(
+    node: NodeName,
+    state: &BrokerState,
+    effects: &[HeadlineSpan],
+) -> StatusHeadline {
+    let is_unlisted = matches!(state, BrokerState::Silent { reason } if reason == BrokerState::NOT_LISTED);
+    let subject =
+        strong_span(format!("{node:#} {}.", if is_unlisted { "is fenced or down" } else { "does not answer" }));
+    let further = [effects, &[plain_span("That began before this console connected.")]].concat();
     new_headline(format!("{node} down").to_uppercase(), fit_sentences(subject, &further, None))
 }
 

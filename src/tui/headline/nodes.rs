@@ -5,6 +5,7 @@ use super::sentence::{
 };
 use super::{ShownFinding, attached, diagnosis, symptom_span};
 use crate::numbers::{format_count, format_duration, pluralize};
+use kafkarium_base::format::format_duration_range;
 use kafkarium_view::assessment::{Finding, Problem, Remedy, describe_root_cause, nodes_down_with};
 use kafkarium_view::{
     BrokerCard, BrokerCatchUpView, BrokerId, BrokerState, ClusterView, NodeName, OutageSummary, PartitionSeverity,
@@ -42,8 +43,9 @@ pub(super) fn starting_headline(shown: ShownFinding<'_>, count: usize, first: Op
     let subject = strong_span(format!("{} {have} been starting for {since}.", pluralize(count as u64, "broker")));
 
     if let Some(cause) = missing_majority(shown.finding) {
-        let further = cause.reasons().into_iter().take(1).chain(cause.remedy_sentence());
-        let further: Vec<HeadlineSpan> = further.map(plain_span).collect();
+        let further = cause.remedy_sentence().into_iter().chain(cause.reasons().into_iter().take(1));
+        let further: Vec<HeadlineSpan> = further.map(plain_span).chain([subject]).collect();
+        let subject = error_span("No broker can start without a quorum.");
         return new_headline("NO CONTROLLER", fit_sentences(subject, &further, None));
     }
 
@@ -73,14 +75,14 @@ fn format_outage(view: &ClusterView, outage: &OutageSummary) -> String {
     };
 
     let ago_ms = view.at_ms.saturating_sub(outage.at_ms);
-    let ago = format_duration(ago_ms);
+    let ago = format_duration_range(ago_ms, view.at_ms.saturating_sub(outage.earliest_ms.unwrap_or(outage.at_ms)));
     if ago_ms < RECENT_MS { format!("{happened} {ago} ago") } else { format!("{has_lasted} for {ago}") }
 }
 
 /// The headline of a [`Problem::NodeDown`], with the effects in its group.
 pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
     let ShownFinding { view, finding, all, .. } = shown;
-    let Problem::NodeDown { node, outage, .. } = &finding.problem else {
+    let Problem::NodeDown { node, state, outage } = &finding.problem else {
         return super::sentences_headline("DOWN", shown);
     };
     let keys = recovery_key_hint(view, node.id);
@@ -103,7 +105,7 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
     }
 
     if view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&node.id)) {
-        return attached::down_since_attach_headline(*node, &effects);
+        return attached::down_since_attach_headline(*node, state, &effects);
     }
 
     let subject = match outage.as_ref().filter(|_| !node.is_dedicated_controller) {
@@ -151,7 +153,8 @@ pub(super) fn failover_headline(shown: ShownFinding<'_>, outage: &OutageSummary)
     let subject = strong_span(format!("Broker {} {}.", outage.broker, format_outage(view, outage)));
     let partitions = pluralize(u64::from(outage.elected), "partition");
     let new_leaders = if outage.elected == 1 { "a new leader" } else { "new leaders" };
-    let elected = plain_span(format!("{partitions} got {new_leaders} in {}.", format_duration(outage.took_ms)));
+    let took = format_duration_range(outage.took_at_least_ms.unwrap_or(outage.took_ms), outage.took_ms);
+    let elected = plain_span(format!("{partitions} got {new_leaders} in {took}."));
 
     let leaderless = shown.all.iter().find(|one| matches!(one.problem, Problem::NoLeader { .. }));
     let is_lossless =

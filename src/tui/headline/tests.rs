@@ -61,6 +61,8 @@ fn outage(state: BrokerState, ago_ms: u64, elected: u32) -> Option<OutageSummary
     let at_ms = 3_600_000 - ago_ms;
     let fence_at_ms = (ago_ms < 2_000).then_some(at_ms + 2_000);
     Some(OutageSummary {
+        earliest_ms: None,
+        took_at_least_ms: None,
         broker: BrokerId(2),
         at_ms,
         state,

@@ -42,6 +42,12 @@ pub struct DeletionConfirmation {
 }
 
 impl DeletionConfirmation {
+    /// A confirmation that only asks for a name.
+    pub(crate) fn of_name(name: &str) -> DeletionConfirmation {
+        let preview = DeleteCommandPreview { name: name.to_owned(), ..DeleteCommandPreview::default() };
+        DeletionConfirmation { preview, ..DeletionConfirmation::default() }
+    }
+
     fn is_confirmed(&self) -> bool {
         !self.preview.name.is_empty() && self.input.value() == self.preview.name
     }
@@ -70,8 +76,8 @@ impl ConfirmDialog {
             KeyCode::Esc if self.is_exit_prompt => return DialogResponse::close_with(self.cmd.clone()),
             KeyCode::Enter if self.is_exit_prompt => return DialogResponse::close(),
             KeyCode::Char('c') if is_control && leaves => return DialogResponse::close_with(self.cmd.clone()),
-            KeyCode::Char('c') if is_control => return DialogResponse::close(),
-            KeyCode::Esc => return DialogResponse::close(),
+            KeyCode::Char('c') if is_control => return self.cancel(),
+            KeyCode::Esc => return self.cancel(),
             _ => {}
         }
         if let Some(confirmation) = &mut self.confirmation {
@@ -84,6 +90,14 @@ impl ConfirmDialog {
         match key.code {
             KeyCode::Char(typed) if typed == self.key => DialogResponse::close_with(self.cmd.clone()),
             _ => DialogResponse::stay_open(),
+        }
+    }
+
+    /// Closes the dialog without its command. A fault that waits for it has to learn of that.
+    fn cancel(&self) -> DialogResponse {
+        match self.cmd {
+            Cmd::ConfirmFaults(_) => DialogResponse::close_with(Cmd::ConfirmFaults(false)),
+            _ => DialogResponse::close(),
         }
     }
 

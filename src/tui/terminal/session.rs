@@ -19,6 +19,7 @@ use crate::theme::{Theme, ThemeName};
 use crate::update::update;
 use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line, redact_line};
+use kafkarium_view::FaultPrompt;
 use kafkarium_view::write_recording_file;
 use kafkarium_view::{
     ClusterView, CommandEffectSeverity, ConsoleBackend, ExplanationSubject, GroupsViewParameters, LessonState,
@@ -72,6 +73,7 @@ pub fn run_plain_mode(
         is_checking_repair: false,
         pending_command: None,
         confirmation: None,
+        fault_prompt: None,
         is_interactive,
         reported_at: None,
         has_quit: false,
@@ -174,6 +176,8 @@ struct PlainModeSession<'a, P, W> {
     pending_command: Option<SubmittedCommandId>,
     /// The line that waits for a confirmation.
     confirmation: Option<CommandAwaitingConfirmation>,
+    /// The cluster's name, and the fault that waits for it.
+    fault_prompt: Option<(String, FaultPrompt)>,
     /// A user types the lines.
     is_interactive: bool,
     reported_at: Option<Instant>,
@@ -204,6 +208,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             }
             self.print_replies()?;
             self.print_changes(false)?;
+            self.answer_fault_prompt(lines, is_ending)?;
             if has_ended && had_lines && self.pending_command.is_none() {
                 break;
             }
@@ -233,12 +238,36 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             return Ok(());
         }
         let view = self.backend.view(&ViewRequest::default());
+        self.fault_prompt = view
+            .host
+            .attached
+            .as_ref()
+            .and_then(|attached| attached.fault_prompt.clone())
+            .map(|prompt| (view.host.name.clone(), prompt));
         let now_ms = self.out.now_ms();
         let changes = self.reporter.report_changes(&view, now_ms);
         if !changes.is_empty() {
             self.out.print_lines(&changes)?;
         }
         self.print_incident(&view)
+    }
+
+    /// Asks for the name of an attached cluster before its first fault. The next line is the answer.
+    fn answer_fault_prompt(&mut self, lines: &Receiver<String>, is_ending: &AtomicBool) -> io::Result<()> {
+        let Some((name, prompt)) = self.fault_prompt.take() else { return Ok(()) };
+        self.out.print_line(format!(
+            "{} runs your node command on the real servers of {name}. Type {name} to do it, no to leave it.",
+            prompt.line
+        ))?;
+
+        let answer = loop {
+            match lines.recv_timeout(POLL_INTERVAL) {
+                Err(RecvTimeoutError::Timeout) if !is_ending.load(Ordering::Acquire) => {}
+                answer => break answer.ok(),
+            }
+        };
+        self.backend.confirm_faults(answer.is_some_and(|answer| answer == name));
+        Ok(())
     }
 
     fn print_incident(&mut self, view: &ClusterView) -> io::Result<()> {

@@ -12,7 +12,7 @@ use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{
     Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ReassignCommand, TopicCommand, parse_line,
 };
-use kafkarium_view::{BrokerCard, BrokerState, CommandEffectSeverity, TailStart};
+use kafkarium_view::{BrokerCard, BrokerState, ClusterView, CommandEffectSeverity, TailStart};
 
 /// How long the hint row shows an effect.
 const PREVIEW_TTL_MS: u64 = 10_000;
@@ -44,6 +44,25 @@ pub(crate) fn refresh_confirm_dialog(model: &mut Model) -> Vec<Cmd> {
     }
     confirmation.previewed_ms = now_ms;
     vec![Cmd::RequestForecast(line.clone())]
+}
+
+/// Asks for the name of an attached cluster if its first fault waits for that, whether a key, a lesson or the HTTP API has given it.
+pub(crate) fn open_fault_prompt(model: &mut Model) {
+    let prompt = model.view.host.attached.as_ref().and_then(|attached| attached.fault_prompt.as_ref());
+    let Some(prompt) = prompt.filter(|prompt| model.last_fault_prompt != Some(prompt.id)) else { return };
+    model.last_fault_prompt = Some(prompt.id);
+
+    let name = &model.view.host.name;
+    model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
+title: format!("{} on {name}?", prompt.line),
+text: format!("This runs your node command, which acts on the real servers of {name}. Later faults run without this question."),
+kafka_command: String::new(),
+key: 'D',
+verb: "run it",
+cmd: Cmd::ConfirmFaults(true),
+confirmation: Some(confirm::DeletionConfirmation::of_name(name)),
+is_exit_prompt: false,
+}));
 }
 
 /// The broker of the selected column.
@@ -342,7 +361,13 @@ pub(crate) fn open_menu(model: &mut Model, title: String, items: Vec<menu::MenuI
 /// Opens the list of the selected broker's links, to cut one.
 pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
+    let attached = model.view.host.attached.as_ref();
+    if attached.is_some_and(|attached| !attached.cuts_links) {
+        return show_refusal(model, "The node command has no {peer}, so it does not offer to cut links.");
+    }
+
     let id = card.id;
+    let clients = new_menu_item('c', "its clients", "no answer, until healed", format!("link cut {id} clients"));
     let items = model
         .view
         .nodes()
@@ -358,13 +383,13 @@ pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
                 format!("link cut {id} {}", other.id),
             )
         })
-        .chain([new_menu_item('c', "its clients", "no answer, until healed", format!("link cut {id} clients"))])
+        .chain(attached.is_none().then_some(clients))
         .collect();
     open_menu(model, format!("Cut the link of broker {id} to"), items)
 }
 
 /// The actions on a broker, on every screen. Their keys have no other meaning on the Faults screen.
-pub(crate) fn broker_menu_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
+pub(crate) fn broker_menu_items(view: &ClusterView, card: &BrokerCard) -> Vec<menu::MenuItem> {
     let id = card.id;
     let mut items = Vec::new();
     if card.state.is_dead() {
@@ -381,6 +406,9 @@ pub(crate) fn broker_menu_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
         items.push(new_menu_item('Q', "stop", "leaders move first, log flushed", format!("stop {id}")));
     }
     items.push(new_menu_item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
+
+    // A node command has no verb for a loss of power or of a disk.
+    items.retain(|item| view.host.attached.is_none() || !['O', 'N'].contains(&item.key));
     items
 }
 
@@ -408,7 +436,7 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let can = model.view.host.can;
     let card = selected_broker(model);
     if let Some(card) = card.as_ref().filter(|_| can.faults) {
-        items.extend(broker_menu_items(card));
+        items.extend(broker_menu_items(&model.view, card));
     }
     items.extend(reassignment_menu_items(model, card.as_ref()));
     let card = card.filter(|_| can.faults || !items.is_empty());

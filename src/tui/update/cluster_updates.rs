@@ -21,6 +21,7 @@ const NEW_TOPIC_WAIT_MS: u64 = 30_000;
 pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
     model.view = Arc::clone(&view);
     toast_new_events(model, &view);
+    super::changes::open_fault_prompt(model);
     // The wait ends if the user has selected another topic, or types a filter.
     let is_filtering = model.cluster.list.filter_input.is_some() || model.topics.list.filter_input.is_some();
     let created = model

@@ -143,7 +143,8 @@ fn draw_disk_or_fault(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &B
 fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
-    let ago = format_duration(view.at_ms.saturating_sub(card.since_ms));
+    let is_attached = view.host.attached.is_some();
+    let ago = format_time_in_state(view, card);
     let x = inside.x;
     let mut y = inside.y;
     let cells = inside.width;
@@ -158,7 +159,7 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
         _ => card.cause.as_str(),
     };
     let after = pen.draw_text(x, y, cells, cause, theme.fg(ColorRole::Dim));
-    if after + 9 <= inside.right() && !cause.is_empty() && !was_never_up {
+    if after + 9 <= inside.right() && !cause.is_empty() && !was_never_up && !is_attached {
         pen.draw_text_right(
             after + 1,
             inside.right(),
@@ -173,6 +174,7 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
             let text = format!("fenced in {}", format_duration(at - view.at_ms));
             pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Lag));
         }
+        Some(_) if is_attached => _ = pen.draw_text(x, y, cells, "fenced", theme.fg(ColorRole::Dim)),
         Some(at) => {
             let text = format!("fenced at +{}", format_duration(at.saturating_sub(card.since_ms)));
             pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Dim));
@@ -182,6 +184,12 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
     y += 1;
     draw_recovery_key(pen, Rect { y, ..inside }, view, card);
     first
+}
+
+/// How long a broker has been in its state. An attached console notices a change late, so its time is a lower bound.
+fn format_time_in_state(view: &ClusterView, card: &BrokerCard) -> String {
+    let bound = if view.host.attached.is_some() { "≥ " } else { "" };
+    format!("{bound}{}", format_duration(view.at_ms.saturating_sub(card.since_ms)))
 }
 
 /// A broker that never responded has been down for an unknown time.
@@ -233,7 +241,7 @@ pub(crate) fn draw_title(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card:
         x = pen.draw_text(x, row.y, cells, longest_fitting(labels, cells), theme.fg(role)) + 1;
     };
     if card.state != BrokerState::Running {
-        let long = format!("{} {}", mark.label, format_duration(view.at_ms.saturating_sub(card.since_ms)));
+        let long = format!("{} {}", mark.label, format_time_in_state(view, card));
         append(&[&long, mark.label, ""][usize::from(was_never_up(view, card))..], mark.role);
     } else if card.quorum == QuorumRoleView::Controller {
         append(&["controller", glyphs::CONTROLLER][usize::from(card.rack.is_some())..], ColorRole::Lead);

@@ -54,7 +54,11 @@ impl<'a> EventLine<'a> {
 
         let mut notes = String::new();
         if let Some(until_ms) = event.until_ms {
-            notes = format!(" (ended after {})", format_duration(until_ms.saturating_sub(event.at_ms)));
+            notes = match event.since_ms {
+                // Only bounds of its start and its end are known.
+                Some(since_ms) => format!(" (ended within {})", format_duration(until_ms.saturating_sub(since_ms))),
+                None => format!(" (ended after {})", format_duration(until_ms.saturating_sub(event.at_ms))),
+            };
         }
         if is_selected {
             notes += &match view.at_ms.checked_sub(event.at_ms) {

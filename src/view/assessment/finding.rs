@@ -216,6 +216,7 @@ impl Finding {
                     | Cause::SlowDisk
                     | Cause::SlowLink
                     | Cause::SlowClientLink
+                    | Cause::DiskFailed
                     | Cause::Unknown
             ),
             Problem::GroupLag(lagging) => lagging.diagnosis.cause == Cause::RecordsDeleted,
@@ -234,10 +235,13 @@ impl Finding {
     pub fn degrades_cluster(&self) -> bool {
         match &self.problem {
             Problem::NodeDown { node, .. } => !node.is_dedicated_controller,
-            Problem::Diagnosed(diagnosis) => diagnosis.cause == DiagnosisCause::DiskFull,
+            Problem::Diagnosed(diagnosis) => matches!(
+                diagnosis.cause,
+                DiagnosisCause::DiskFull | DiagnosisCause::DiskFailed | DiagnosisCause::NotEnoughReplicas
+            ),
             Problem::NoBroker { .. } | Problem::NoController { .. } | Problem::NotServing { .. } => true,
             Problem::NoLeader { .. } | Problem::Stalled { .. } | Problem::UnderReplicated { .. } => true,
-            Problem::UnreadableRecords(_) => true,
+            Problem::UnreadableRecords(_) | Problem::StaleLeader(_) => true,
             _ => false,
         }
     }

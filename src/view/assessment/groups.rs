@@ -62,7 +62,7 @@ pub fn root_cause<'a>(effect: &Finding, findings: &'a [Finding]) -> Option<&'a F
     let node_down = |problem: &Problem| matches!(problem, Problem::NodeDown { node, .. } if is_awaited(node.id));
     let device_fault = |problem: &Problem| match problem {
         Problem::Diagnosed(diagnosis) => {
-            diagnosis.cause.is_of_replication()
+            (diagnosis.cause.is_of_replication() || diagnosis.cause == Cause::DiskFailed)
                 && effect.awaited_brokers.iter().any(|id| diagnosis.involves_broker(*id))
         }
         _ => false,

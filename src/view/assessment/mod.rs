@@ -56,7 +56,13 @@ fn diagnosed(view: &ClusterView) -> impl Iterator<Item = Finding> {
             || matches!(cause, Cause::DiskFull | Cause::ClientLinkDown | Cause::NotEnoughReplicas | Cause::Paused)
     };
 
-    view.health.diagnoses.iter().filter(move |one| is_own_problem(one.cause)).map(|one| {
+    // A broker that has ended because of its disk has a finding of its own.
+    let is_of_log_dir = |one: &ClusterProblemDiagnosis| {
+        one.cause == Cause::DiskFailed
+            && view.brokers.iter().any(|card| card.state.is_responsive() && one.involves_broker(card.id))
+    };
+
+    view.health.diagnoses.iter().filter(move |one| is_own_problem(one.cause) || is_of_log_dir(one)).map(|one| {
         let finding = Finding::from(Problem::Diagnosed(one.clone()));
         match one.cause {
             Cause::NotEnoughReplicas => finding.awaiting(view.health.missing_for_min_isr.clone()),
@@ -352,13 +358,15 @@ fn stalled(view: &ClusterView) -> Option<Finding> {
 }
 
 fn under_replicated(view: &ClusterView) -> Option<Finding> {
-    let count = view.partition_count(PartitionSeverity::MissingCopy);
-    if count.is_zero() {
+    if view.partition_count(PartitionSeverity::MissingCopy).is_zero() {
         return None;
     }
 
     let partition = worst(view, PartitionSeverity::MissingCopy).next();
-    let problem = Problem::UnderReplicated { example: partition.map(|one| one.name.clone()), count };
+    let problem = Problem::UnderReplicated {
+        example: partition.map(|one| one.name.clone()),
+        count: view.under_replicated_count(),
+    };
     // Without a controller the brokers can disagree, and a client cannot tell whose metadata is the newest.
     let is_certain = view.host.attached.is_none() || view.health.no_controller_since_ms.is_none();
     let diagnosis = unexplained(view);

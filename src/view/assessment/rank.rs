@@ -107,7 +107,7 @@ fn harm_of(finding: &Finding, view: &ClusterView) -> (Harm, u8) {
             Cause::SlowLink => (Harm::Delay, 2),
             Cause::SlowClientLink => (Harm::Delay, 5),
             // What it does to clients is a finding of its own.
-            Cause::LinkDown => (Harm::LessRedundancy, 1),
+            Cause::LinkDown | Cause::DiskFailed => (Harm::LessRedundancy, 1),
             _ => (Harm::ClientErrors, 0),
         },
     }

@@ -115,7 +115,7 @@ impl Finding {
             Problem::NoController { .. } if self.is_certain => "There is no controller.".to_owned(),
             Problem::NoController { .. } => "No controller answers.".to_owned(),
             Problem::NodeDown { node, state: BrokerState::Silent { reason }, .. } => {
-                format!("{node:#} does not answer: {reason}.")
+                format!("{node:#} {}.", BrokerState::describe_silence(reason))
             }
             Problem::NodeDown { node, state, .. } => format!("{node:#} is down: {}.", state.description()),
             Problem::NotServing { node, is_fenced: true } => format!("{node:#} is fenced."),

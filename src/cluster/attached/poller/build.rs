@@ -3,7 +3,9 @@
 use super::super::remote_state::DescribedGroupType;
 use super::super::requests::{self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
 use super::poll_kind::AttachedClusterPollKind;
-use super::{ClusterPoller, DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, TRANSACTIONS_TOPIC};
+use super::{
+    ClusterPoller, DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, TRANSACTIONS_TOPIC, bootstrap_server_id,
+};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::codec::Request;
@@ -43,13 +45,23 @@ impl ClusterPoller {
             ),
             Kind::EndOffsets(broker) => hosted(broker, LATEST),
             Kind::StartOffsets(broker) => hosted(broker, EARLIEST),
-            Kind::Quorum => alone(
-                self.failover_target(self.remote.describe_quorum_failure_count()),
-                requests::build_describe_quorum(),
+            // A broker holds a forwarded request until the controller answers, so those have a connection of their own.
+            Kind::Quorum(broker) => alone(DestinationBroker::Coordinator(broker), requests::build_describe_quorum()),
+            Kind::BrokerMetadata(broker) => {
+                alone(DestinationBroker::Broker(broker), self.build_comparison_request(broker))
+            }
+            Kind::FencedBrokers => {
+                alone(DestinationBroker::Broker(self.sources.source()?), requests::build_describe_cluster())
+            }
+            Kind::BootstrapServer(index) => alone(
+                DestinationBroker::Broker(bootstrap_server_id(index)),
+                ClientMetadataCache::build_request(Some(&[]), false),
             ),
             Kind::Groups(broker) => {
                 let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
-                let is_due = shows_groups && (has_some || self.may_lead_topic(broker, GROUPS_TOPIC));
+                let is_due = shows_groups
+                    && self.remote.is_listed(broker)
+                    && (has_some || self.may_lead_topic(broker, GROUPS_TOPIC));
                 is_due.then(|| (DestinationBroker::Broker(broker), requests::build_list_groups(), Vec::new()))
             }
             Kind::ClassicGroups(broker) => {
@@ -79,7 +91,13 @@ impl ClusterPoller {
                 let partitions = (!all).then(|| self.hosted_partitions_in_view(broker));
                 alone(DestinationBroker::Broker(broker), requests::build_describe_log_dirs(partitions))
             }
-            Kind::Reassignments => alone(self.any_broker(), requests::build_list_reassignments()),
+            Kind::Reassignments => {
+                // With ZooKeeper, no broker forwards it.
+                let broker =
+                    if self.remote.is_zookeeper { self.remote.controller } else { self.sources.controller_path() };
+                let broker = broker.filter(|broker| self.responding.contains_key(broker))?;
+                alone(DestinationBroker::Coordinator(broker), requests::build_list_reassignments())
+            }
             poll_kind => self.build_detail_request(poll_kind),
         }
     }
@@ -89,6 +107,13 @@ impl ClusterPoller {
         let topics = self.topics_in_view();
         let is_due = self.partition_count() > FULL_POLL_PARTITIONS_MAX && !topics.is_empty();
         is_due.then(|| ClientMetadataCache::build_request(Some(&topics), false))
+    }
+
+    /// All metadata, if that is little or the broker may be a zombie. Otherwise the topics in view are enough to compare epochs.
+    fn build_comparison_request(&self, broker: BrokerId) -> Request {
+        let needs_all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX || !self.remote.is_listed(broker);
+        let topics = (!needs_all).then(|| self.topics_in_view());
+        ClientMetadataCache::build_request(topics.as_deref(), false)
     }
 
     /// The request for the settings of the topics in view: `min.insync.replicas` decides whether a partition accepts writes.
@@ -134,22 +159,27 @@ impl ClusterPoller {
             }
             AttachedClusterPollKind::EligibleLeaders => {
                 let topics = self.under_replicated_topics();
-                (!topics.is_empty())
-                    .then(|| (self.any_broker(), requests::build_describe_topic_partitions(&topics), Vec::new()))
+                (!topics.is_empty()).then(|| {
+                    (
+                        self.any_broker(),
+                        requests::build_describe_topic_partitions(&topics, self.eligible_leaders_cursor.clone()),
+                        Vec::new(),
+                    )
+                })
             }
             _ => None,
         }
     }
 
     fn build_offset_fetch(&self, broker: BrokerId) -> Option<(DestinationBroker, Request, Vec<Arc<str>>)> {
-        let names = self.next_offset_fetch_groups(broker);
-        let first = names.first()?.clone();
         if !self.one_group_at_a_time {
-            return Some((DestinationBroker::Broker(broker), requests::build_offset_fetch(&names), names));
+            let names = self.next_offset_fetch_groups(broker);
+            return (!names.is_empty())
+                .then(|| (DestinationBroker::Broker(broker), requests::build_offset_fetch(&names), names));
         }
-        // A group without known offsets comes first, then the next in turn.
-        let index = usize::try_from(self.last_request_id).unwrap_or(0) % names.len();
-        let name = self.first_group_without_offsets(broker).or(names.get(index).cloned()).unwrap_or(first);
+        // The group that was asked for longest ago comes next, so that a group whose offsets are denied holds up no other.
+        let groups = self.groups_with_offsets_in_scope(broker);
+        let name = Arc::clone(groups.min_by_key(|(_, group)| group.offsets_requested_ms)?.0);
         Some((DestinationBroker::Broker(broker), requests::build_single_offset_fetch(&name), vec![name]))
     }
 

@@ -3,48 +3,55 @@
 //! Invariants: only data in view is requested, expensive data rarely, and no request is repeated before its response. The budget always holds. A
 //! broker that does not answer gets one small request from time to time, until it answers.
 //!
-//! Not here: connections and API versions (`net`), and the meaning of responses (`remote_state`, `feed`).
+//! Not here: connections and API versions (`net`), which brokers answer (`liveness`), whose metadata counts (`metadata_source`), and
+//! the meaning of responses (`remote_state`, `feed`).
 
 mod build;
+mod liveness;
+mod metadata_source;
 mod poll_kind;
 mod responses;
 
 use super::budget::AttachedClusterRateLimiter;
-use super::remote_state::{DescribedGroupType, PolledClusterState};
+use super::remote_state::{AttachedClusterGroup, DescribedGroupType, PolledClusterState};
 use super::requests::PartitionsByTopic;
 use kafka_protocol::messages::DescribeQuorumResponse;
+use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
 use kafkarium_client::{
-    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, ClientStateMachineOutput,
-    DestinationBroker, OutgoingClientRequest,
+    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, DestinationBroker, OutgoingClientRequest,
 };
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_net::address::BrokerAddress;
+use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::AttachedClusterDataKind;
+use metadata_source::{METADATA_DELAY_MS, MetadataSources};
 use poll_kind::AttachedClusterPollKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// This many brokers answer within the first second, even with the smallest budget.
 pub(super) const INITIAL_POLL_BROKERS_MAX: usize = 30;
-/// The bounds of the timeout after which a broker counts as unresponsive, in milliseconds.
-const TIMEOUT_MS: (u64, u64) = (1_500, 15_000);
-/// The timeout is this multiple of the slowest recent response time.
-const TIMEOUT_FACTOR: u64 = 4;
+
 /// Pause before a broker is asked again that has just failed, and one that is silent, in milliseconds.
 const SUSPECT_PROBE_MS: u64 = 100;
-/// A broker that gets no other request for this long gets the small one, in milliseconds.
-const IDLE_PROBE_MS: u64 = 4_000;
+
 const SILENT_PROBE_MS: u64 = 2_000;
 /// How often changing data is requested, in milliseconds: more often while something happens.
 const FAST_POLL_MS: u64 = 1_000;
 const SLOW_POLL_MS: u64 = 2_000;
 /// How often moves and sizes are requested while partitions move, in milliseconds.
 const REASSIGNMENT_POLL_MS: u64 = 3_000;
-/// Pause between requests for the offsets of two groups, if the cluster returns one group at a time, in milliseconds.
-const NEXT_GROUP_MS: u64 = 100;
+/// The shortest pause between requests for the offsets of two groups, if the cluster returns one group at a time, in milliseconds.
+const NEXT_GROUP_MS: u64 = 50;
+/// How often groups are described and their offsets requested, in milliseconds.
+const GROUP_POLL_MS: u64 = 2_000;
+/// How often the metadata of each broker is compared with that of the source, in milliseconds.
+const COMPARISON_POLL_MS: u64 = 4_000;
+/// The first version of Produce in Kafka 3.7 (KIP-951). That release has begun to limit `min.insync.replicas` to the number of replicas.
+const LIMITED_MIN_ISR_PRODUCE_VERSION: i16 = 10;
 /// How long an event counts as recent, in milliseconds.
 const FAST_POLL_WINDOW_MS: u64 = 30_000;
 /// With up to this many partitions, all metadata is requested each time; with more, less often.
@@ -109,6 +116,23 @@ struct InFlightClusterPoll {
     is_full: bool,
     /// The first request of its kind since the data came into view.
     is_first: bool,
+    timeout_ms: u64,
+}
+
+impl InFlightClusterPoll {
+    /// The broker whose liveness the result shows.
+    fn broker(&self) -> Option<BrokerId> {
+        match (self.kind, self.to) {
+            (AttachedClusterPollKind::BootstrapServer(_), _) => None,
+            (_, DestinationBroker::Broker(broker)) => Some(broker),
+            _ => None,
+        }
+    }
+}
+
+/// The id under which the driver knows a bootstrap server. No broker has a negative one.
+fn bootstrap_server_id(index: usize) -> BrokerId {
+    BrokerId(i32::try_from(index).map_or(i32::MIN, |index| -2 - index))
 }
 
 /// Polls an attached cluster for the data in view, within a request budget.
@@ -126,8 +150,12 @@ pub(super) struct ClusterPoller {
     group_cursors: BTreeMap<BrokerId, usize>,
     /// Clusters before 3.0 are asked for the offsets of one group at a time.
     one_group_at_a_time: bool,
-    /// The last broker that has reached the controller. The metadata of a broker that does not reach it is old.
-    metadata_broker: Option<BrokerId>,
+    sources: MetadataSources,
+    /// The metadata of all brokers has been compared since the start.
+    has_compared_once: bool,
+    bootstrap_servers: Vec<BrokerAddress>,
+    /// Where the last response with eligible leader replicas has ended, if it did not have all.
+    eligible_leaders_cursor: Option<Cursor>,
     /// The response that ends an outage of the quorum. It counts with the next metadata, because the known metadata may be old.
     deferred_quorum: Option<DescribeQuorumResponse>,
     /// Brokers that failed once since they answered last.
@@ -140,8 +168,10 @@ pub(super) struct ClusterPoller {
     pub(super) bootstrap_error: Option<ClientRequestError>,
     /// How many requests were sent.
     pub(super) request_count: u64,
-    /// The slowest recent response time, in milliseconds.
+    /// The response time that timeouts allow for, in milliseconds. It starts high, and rises with each timeout.
     slowest_ms: u64,
+    /// The slowest recent response time that was measured, in milliseconds.
+    slowest_measured_ms: u64,
     fast_poll_until_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
 }
@@ -159,17 +189,26 @@ impl ClusterPoller {
             unsupported: BTreeSet::new(),
             group_cursors: BTreeMap::new(),
             one_group_at_a_time: false,
-            metadata_broker: None,
+            sources: MetadataSources::default(),
+            has_compared_once: false,
+            bootstrap_servers: Vec::new(),
+            eligible_leaders_cursor: None,
             deferred_quorum: None,
             suspect: BTreeSet::new(),
             unresponsive: BTreeMap::new(),
             responding: BTreeMap::new(),
             bootstrap_error: None,
             request_count: 0,
-            slowest_ms: TIMEOUT_MS.1 / TIMEOUT_FACTOR,
+            slowest_ms: liveness::INITIAL_RESPONSE_TIME_MS,
+            slowest_measured_ms: 0,
             fast_poll_until_ms: FAST_POLL_WINDOW_MS,
             addresses: Vec::new(),
         }
+    }
+
+    /// The same, which also asks each of these servers if the metadata omits a broker.
+    pub(super) fn with_bootstrap_servers(self, bootstrap_servers: Vec<BrokerAddress>) -> ClusterPoller {
+        ClusterPoller { bootstrap_servers, ..self }
     }
 
     /// Sets the data in view. What was not in view before is requested at once.
@@ -215,7 +254,7 @@ impl ClusterPoller {
             fresh.push(|kind| matches!(kind, Kind::Producers));
         }
         if now.quorum && !before.quorum {
-            fresh.push(|kind| matches!(kind, Kind::Quorum));
+            fresh.push(|kind| matches!(kind, Kind::Quorum(_)));
         }
         if now.partitions.iter().any(|id| before.partitions.binary_search(id).is_err()) {
             fresh.push(|kind| matches!(kind, Kind::HighWatermarks(_) | Kind::EndOffsets(_) | Kind::StartOffsets(_)));
@@ -310,12 +349,52 @@ impl ClusterPoller {
             && !self.polls_by_due_time(0).into_iter().any(|(_, kind)| is_pending(kind))
     }
 
-    /// Whether every broker that responds was asked for its log directories, and that request has ended.
-    pub(super) fn has_polled_log_dirs(&self) -> bool {
-        self.responding.keys().map(|broker| AttachedClusterPollKind::LogDirs(*broker)).all(|kind| {
-            (self.last_sent_ms.contains_key(&kind) || self.unsupported.contains(kind.name()))
-                && !self.in_flight.values().any(|pending| pending.kind == kind)
-        })
+    /// Whether a request was sent and has ended, or is not needed.
+    fn has_polled(&self, kind: AttachedClusterPollKind) -> bool {
+        let is_in_flight = self.in_flight.values().any(|pending| pending.kind == kind && pending.is_first);
+        let is_sent = self.last_sent_ms.contains_key(&kind) || self.unsupported.contains(kind.name());
+        !is_in_flight && (is_sent || self.build_request(kind).is_none())
+    }
+
+    /// Whether the log directories of every broker that responds, and the settings that decide about writes, were requested.
+    pub(super) fn has_polled_disks_and_settings(&self) -> bool {
+        let log_dirs = self.responding.keys().map(|broker| AttachedClusterPollKind::LogDirs(*broker));
+        let settings = [AttachedClusterPollKind::BrokerConfigs, AttachedClusterPollKind::TopicConfigs];
+        log_dirs.chain(settings).all(|kind| self.has_polled(kind))
+    }
+
+    /// The requests that can find the address of a broker that has replicas, and that the metadata omits.
+    fn address_polls(&self) -> Vec<AttachedClusterPollKind> {
+        if self.remote.hosts_without_address.is_empty() {
+            return Vec::new();
+        }
+
+        let is_known = |server: &BrokerAddress| {
+            self.remote.nodes.values().any(|node| (&node.host, node.port) == (&server.host, server.port))
+        };
+        let servers = self.bootstrap_servers.iter().enumerate().filter(|(_, server)| !is_known(server));
+        let servers = servers.map(|(index, _)| AttachedClusterPollKind::BootstrapServer(index));
+        servers.chain([AttachedClusterPollKind::FencedBrokers]).collect()
+    }
+
+    /// Whether a broker that the metadata omits may yet be found, and asked.
+    pub(super) fn is_locating_brokers(&self) -> bool {
+        !self.address_polls().into_iter().all(|kind| self.has_polled(kind))
+    }
+
+    /// Whether the known metadata is that of the best source among all brokers that answer, and no broker may be an unconfirmed zombie.
+    pub(super) fn has_compared_brokers(&self) -> bool {
+        // Of very many brokers, it is enough that one reaches the controller.
+        let is_large = self.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX;
+        let is_compared = |id: &BrokerId| {
+            let is_optional = self.unresponsive.contains_key(id) || is_large && self.remote.is_listed(*id);
+            is_optional || self.sources.has_metadata_of(*id) && !self.sources.has_unconfirmed_claim(*id)
+        };
+
+        self.remote.metadata_ms.is_some()
+            && self.sources.source().is_none_or(|source| self.remote.metadata_source == Some(source))
+            && self.remote.nodes.keys().all(is_compared)
+            && !self.is_locating_brokers()
     }
 
     /// Whether no broker answers at the configured addresses, and no request is in flight.
@@ -391,6 +470,15 @@ impl ClusterPoller {
             AttachedClusterPollKind::Probe(broker) if self.suspect.contains(&broker) => SUSPECT_PROBE_MS,
             AttachedClusterPollKind::Probe(_) => SILENT_PROBE_MS,
             AttachedClusterPollKind::MetadataInView => view_ms,
+            AttachedClusterPollKind::BrokerMetadata(broker) if self.sources.has_unconfirmed_claim(broker) => {
+                METADATA_DELAY_MS
+            }
+            AttachedClusterPollKind::BrokerMetadata(broker) if !self.remote.is_listed(broker) => {
+                self.base_period_ms(AttachedClusterPollKind::Metadata, view_ms)
+            }
+            AttachedClusterPollKind::BrokerMetadata(_) => self.per_broker_period_ms(COMPARISON_POLL_MS),
+            AttachedClusterPollKind::FencedBrokers | AttachedClusterPollKind::BootstrapServer(_) => 30_000,
+            AttachedClusterPollKind::EligibleLeaders if self.eligible_leaders_cursor.is_some() => FAST_POLL_MS,
             // Offsets of very many partitions cost it something too.
             AttachedClusterPollKind::HighWatermarks(_) => {
                 let shown = self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX;
@@ -399,12 +487,17 @@ impl ClusterPoller {
             AttachedClusterPollKind::EndOffsets(_) => {
                 view_ms * (self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX + 1)
             }
-            AttachedClusterPollKind::CommittedOffsets(broker)
-                if self.one_group_at_a_time && self.first_group_without_offsets(broker).is_some() =>
-            {
-                NEXT_GROUP_MS
+            AttachedClusterPollKind::CommittedOffsets(broker) if self.one_group_at_a_time => {
+                // The groups take turns, and together they get at most the view's share of the budget.
+                let groups = self.groups_with_offsets_in_scope(broker).count().max(1) as u64;
+                let least_ms = NEXT_GROUP_MS.max(self.budget.cost_ms(self.remote.groups.len()) * VIEW_BUDGET_DIVISOR);
+                if self.first_group_without_offsets(broker).is_some() {
+                    least_ms
+                } else {
+                    least_ms.max(GROUP_POLL_MS / groups)
+                }
             }
-            AttachedClusterPollKind::Quorum if self.scope.quorum || self.remote.describe_quorum_failure_count() > 0 => {
+            AttachedClusterPollKind::Quorum(_) if self.scope.quorum || self.sources.controller_path().is_none() => {
                 view_ms
             }
             AttachedClusterPollKind::ClassicGroups(_)
@@ -412,7 +505,7 @@ impl ClusterPoller {
             | AttachedClusterPollKind::ShareGroups(_)
             | AttachedClusterPollKind::StreamsGroups(_)
             | AttachedClusterPollKind::ShareStartOffsets(_)
-            | AttachedClusterPollKind::CommittedOffsets(_) => 2_000,
+            | AttachedClusterPollKind::CommittedOffsets(_) => GROUP_POLL_MS,
             AttachedClusterPollKind::TransactionDetails(_) | AttachedClusterPollKind::Producers => 2_000,
             // The user follows the progress of a move.
             AttachedClusterPollKind::Reassignments if self.is_reassigning() => REASSIGNMENT_POLL_MS,
@@ -422,7 +515,7 @@ impl ClusterPoller {
             AttachedClusterPollKind::Groups(_) | AttachedClusterPollKind::Transactions(_) => {
                 self.per_broker_period_ms(5_000)
             }
-            AttachedClusterPollKind::Quorum
+            AttachedClusterPollKind::Quorum(_)
             | AttachedClusterPollKind::EligibleLeaders
             | AttachedClusterPollKind::Reassignments => 5_000,
             AttachedClusterPollKind::LogDirs(_) => self.per_broker_period_ms(15_000),
@@ -438,7 +531,6 @@ impl ClusterPoller {
         let mut kinds = vec![
             AttachedClusterPollKind::Metadata,
             AttachedClusterPollKind::MetadataInView,
-            AttachedClusterPollKind::Quorum,
             AttachedClusterPollKind::TopicConfigs,
             AttachedClusterPollKind::BrokerConfigs,
             AttachedClusterPollKind::Producers,
@@ -446,18 +538,29 @@ impl ClusterPoller {
             AttachedClusterPollKind::EligibleLeaders,
             AttachedClusterPollKind::Reassignments,
         ];
+        kinds.extend(self.address_polls());
+        kinds.extend(
+            self.sources.quorum_brokers(&self.healthy_brokers()).into_iter().map(AttachedClusterPollKind::Quorum),
+        );
+
         let view_ms = self.view_period_ms(now_ms);
-        let quiet_ms = self.per_broker_period_ms(IDLE_PROBE_MS);
+
         for broker in self.remote.nodes.keys().copied() {
             if self.unresponsive.contains_key(&broker) || self.suspect.contains(&broker) {
                 kinds.push(AttachedClusterPollKind::Probe(broker));
                 continue;
             }
-            // A broker that gets no other request is probed.
-            let is_quiet =
-                self.responding.get(&broker).is_none_or(|last_response_ms| last_response_ms + quiet_ms < now_ms);
-            if is_quiet || self.is_awaited_by_predicate(AttachedClusterPollKind::Probe(broker)) {
+            // The comparison also shows that a broker is alive that gets no other request.
+            if self.sources.source() != Some(broker) {
+                kinds.push(AttachedClusterPollKind::BrokerMetadata(broker));
+            }
+            if self.is_awaited_by_predicate(AttachedClusterPollKind::Probe(broker)) {
                 kinds.push(AttachedClusterPollKind::Probe(broker));
+            }
+
+            // The first response of a broker shows that it can be reached. Until then, more requests would only wait behind that one.
+            if !self.responding.contains_key(&broker) && !self.remote.is_listed(broker) {
+                continue;
             }
             kinds.extend([
                 AttachedClusterPollKind::HighWatermarks(broker),
@@ -554,29 +657,42 @@ impl ClusterPoller {
         names
     }
 
-    /// A group in view whose committed offsets are not known yet.
+    /// A group in view whose committed offsets were not requested yet.
     fn first_group_without_offsets(&self, broker: BrokerId) -> Option<Arc<str>> {
-        let is_pending = |name: &Arc<str>| self.remote.group(name).is_some_and(|group| group.offsets_ms.is_none());
+        let is_in_flight = |name: &Arc<str>| self.in_flight.values().any(|pending| pending.groups.contains(name));
+        let is_pending = |name: &Arc<str>| {
+            self.remote.group(name).is_some_and(|group| {
+                group.offsets_ms.is_none() && (group.offsets_requested_ms.is_none() || is_in_flight(name))
+            })
+        };
         self.groups_in_view(broker, DescribedGroupType::commits_offsets).into_iter().find(is_pending)
     }
 
-    /// The receiver of requests that any broker answers: the same one while it reaches the controller, to keep one connection.
-    fn any_broker(&self) -> DestinationBroker {
-        self.failover_target(0)
+    /// The groups of a coordinator whose committed offsets are wanted, in view or not.
+    fn groups_with_offsets_in_scope(
+        &self,
+        broker: BrokerId,
+    ) -> impl Iterator<Item = (&Arc<str>, &AttachedClusterGroup)> {
+        let coordinated = self.remote.groups.get(&broker);
+        let names = self.scope.groups.iter().flatten().chain(&self.scope.offscreen_groups);
+        names.filter_map(move |name| coordinated?.get_key_value(name)).filter(|(_, group)| group.kind.commits_offsets())
     }
 
-    /// Another broker after each failure: a broker may forward a request to a controller that is gone, and wait.
-    fn failover_target(&self, failures: usize) -> DestinationBroker {
-        let healthy = || self.responding.keys().filter(|broker| !self.suspect.contains(broker));
-        let first = healthy().position(|broker| Some(*broker) == self.metadata_broker).unwrap_or(0);
-        let index = (first + failures).checked_rem(healthy().count()).unwrap_or(0);
-        healthy().nth(index).map_or(DestinationBroker::Any, |broker| DestinationBroker::Broker(*broker))
+    /// The receiver of requests that any broker answers: the source of the metadata, or until there is one, any broker that answers.
+    fn any_broker(&self) -> DestinationBroker {
+        let broker = self.sources.source().or_else(|| self.healthy_brokers().first().copied());
+        broker.map_or(DestinationBroker::Any, DestinationBroker::Broker)
     }
 
     /// Records that the cluster does not support a kind of request.
     fn mark_unsupported(&mut self, kind: AttachedClusterPollKind, reason: String) {
         self.unsupported.insert(kind.name());
-        self.remote.is_zookeeper |= kind == AttachedClusterPollKind::Quorum;
+        self.remote.is_zookeeper |= matches!(kind, AttachedClusterPollKind::Quorum(_));
+        let reason = if matches!(kind, AttachedClusterPollKind::Quorum(_)) {
+            "the cluster has none, as with ZooKeeper".to_owned()
+        } else {
+            reason
+        };
         if let Some(part) = kind.data_kind() {
             self.remote.mark_data_unavailable(part, reason, "");
         }
@@ -584,70 +700,13 @@ impl ClusterPoller {
 
     /// Makes the requests for the metadata and the quorum due.
     fn poll_leaders_now(&mut self) {
-        use AttachedClusterPollKind::{Metadata, MetadataInView, Quorum};
-        self.last_sent_ms.retain(|kind, _| !matches!(kind, Metadata | MetadataInView | Quorum));
-    }
-
-    fn request_timeout_ms(&self) -> u64 {
-        (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS.0, TIMEOUT_MS.1)
-    }
-
-    fn on_request_failure(&mut self, now_ms: u64, pending: &InFlightClusterPoll, error: ClientRequestError) {
-        if error.kind == ClientRequestErrorKind::UnsupportedApi {
-            // The broker has responded nevertheless.
-            return self.mark_unsupported(pending.kind, error.message);
-        }
-        if let AttachedClusterPollKind::CommittedOffsets(_) = pending.kind
-            && !self.one_group_at_a_time
-            && error.kind == ClientRequestErrorKind::UnsupportedField
-        {
-            self.one_group_at_a_time = true;
-            return;
-        }
-        if now_ms >= pending.at_ms + self.request_timeout_ms() {
-            // Either the broker is gone, or the connection has become slower.
-            self.slowest_ms = self.slowest_ms.saturating_mul(2).min(TIMEOUT_MS.1);
-        }
-        // The timeout of an earlier request on the connection ends this one too.
-        if pending.kind == AttachedClusterPollKind::Quorum && now_ms >= pending.at_ms + TIMEOUT_MS.0 / 2 {
-            self.remote.on_describe_quorum_failure();
-        }
-        let error = ClientRequestError::new(error.kind, short_failure_reason(&error.message));
-        match pending.to {
-            DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker) => {
-                if let Some(silence) = self.unresponsive.get_mut(&broker) {
-                    silence.error = error;
-                    return;
-                }
-                self.poll_faster_temporarily(now_ms);
-                if self.suspect.insert(broker) {
-                    return;
-                }
-                if matches!(pending.kind, AttachedClusterPollKind::Probe(_)) {
-                    self.suspect.remove(&broker);
-                    let last_response_ms = self.responding.remove(&broker);
-                    self.unresponsive.insert(broker, BrokerPollFailure { error, since_ms: now_ms, last_response_ms });
-                    self.remote.is_quorum_outdated |= last_response_ms.is_some() && self.responding.is_empty();
-                    self.remote.forget_stalls(broker);
-                    self.poll_leaders_now();
-                }
-            }
-            DestinationBroker::Any => self.bootstrap_error = Some(error),
-        }
-    }
-}
-
-/// A failure without the address before it and the system's number for it: `connection refused`.
-fn short_failure_reason(reason: &str) -> String {
-    let is_address = |text: &str| text.contains(':') && text.parse::<BrokerAddress>().is_ok();
-    let after_address = reason.split_once(": ").filter(|(address, _)| is_address(address)).map(|(_, message)| message);
-    let message = after_address.unwrap_or(reason);
-    let message = message.split(" (os error").next().unwrap_or(message);
-    let mut letters = message.chars();
-    match (letters.next(), letters.clone().next()) {
-        // No abbreviation.
-        (Some(first), Some(second)) if second.is_lowercase() => first.to_lowercase().chain(letters).collect(),
-        _ => message.to_owned(),
+        use AttachedClusterPollKind::{BrokerMetadata, Metadata, MetadataInView, Quorum};
+        let is_unknown = |broker: BrokerId| !self.sources.has_metadata_of(broker);
+        self.last_sent_ms.retain(|kind, _| match kind {
+            Metadata | MetadataInView | Quorum(_) => false,
+            BrokerMetadata(broker) => !is_unknown(*broker),
+            _ => true,
+        });
     }
 }
 
@@ -676,7 +735,17 @@ impl Client for ClusterPoller {
             self.last_request_id += 1;
             self.request_count += 1;
             let is_first = self.last_sent_ms.insert(kind, now_ms).is_none();
+            if let AttachedClusterPollKind::BootstrapServer(index) = kind {
+                let BrokerAddress { host, port } = self.bootstrap_servers[index].clone();
+                output.addresses.push((bootstrap_server_id(index), host, port));
+            }
             if let AttachedClusterPollKind::CommittedOffsets(broker) = kind {
+                if let [name] = &groups[..]
+                    && let Some(group) = self.remote.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name))
+                {
+                    group.offsets_requested_ms = Some(now_ms);
+                }
+
                 let is_shown = |name: &&Arc<str>| self.scope.groups.iter().flatten().any(|shown| shown == *name);
                 let shown = groups.iter().filter(is_shown).count();
                 // The turn is of those beyond the view, where there are any.
@@ -688,7 +757,7 @@ impl Client for ClusterPoller {
                 Request::DescribeLogDirs(request) => request.topics.is_none(),
                 _ => false,
             };
-            let timeout_ms = self.request_timeout_ms();
+            let timeout_ms = self.request_timeout_ms(to);
             output.requests.push(OutgoingClientRequest {
                 id: self.last_request_id,
                 to,
@@ -698,7 +767,7 @@ impl Client for ClusterPoller {
             });
             self.in_flight.insert(
                 self.last_request_id,
-                InFlightClusterPoll { at_ms: now_ms, kind, to, groups, is_full, is_first },
+                InFlightClusterPoll { at_ms: now_ms, kind, to, groups, is_full, is_first, timeout_ms },
             );
         }
         output
@@ -708,29 +777,20 @@ impl Client for ClusterPoller {
         let Some(pending) = self.in_flight.remove(&call) else { return };
         match result {
             ClientRequestResult::Response(response) => {
-                // A slow response counts less with time.
-                self.slowest_ms = now_ms.saturating_sub(pending.at_ms).max(self.slowest_ms * 15 / 16);
-                if let DestinationBroker::Broker(broker) = pending.to {
-                    self.suspect.remove(&broker);
-                    let is_new = self.responding.insert(broker, now_ms).is_none();
-                    let was_silent = self.unresponsive.remove(&broker).is_some();
-                    if is_new || was_silent {
-                        // Any response shows that the broker is alive, even a refusal.
-                        self.remote.updated_brokers.insert(broker);
-                    }
-                    if was_silent {
-                        self.poll_faster_temporarily(now_ms);
-                        self.remote.returning_brokers.insert(broker);
-                        // Metadata in flight is too old, and a request to the bootstrap servers may wait for its timeout.
-                        self.in_flight.retain(|_, poll| {
-                            poll.kind != AttachedClusterPollKind::Metadata && poll.to != DestinationBroker::Any
-                        });
-                        self.poll_leaders_now();
-                    }
-                }
+                self.on_request_success(now_ms, &pending);
                 self.on_response(now_ms, &pending, &response);
             }
             ClientRequestResult::Failed(error) => self.on_request_failure(now_ms, &pending, error),
+        }
+
+        self.has_compared_once = self.has_compared_once || self.has_compared_brokers();
+    }
+
+    fn on_api_versions(&mut self, broker: BrokerId, versions: &BTreeMap<i16, (i16, i16)>) {
+        if let Some((_, newest)) =
+            versions.get(&ApiKey::Produce.key()).filter(|_| self.remote.nodes.contains_key(&broker))
+        {
+            self.remote.limits_min_isr.insert(broker, *newest >= LIMITED_MIN_ISR_PRODUCE_VERSION);
         }
     }
 }

@@ -14,7 +14,14 @@ pub(super) enum AttachedClusterPollKind {
     Metadata,
     /// The topics in view, where all are too many for each time.
     MetadataInView,
-    Quorum,
+    /// The quorum, as a broker gets it from the controller.
+    Quorum(BrokerId),
+    /// The metadata of a broker other than the source, to compare it.
+    BrokerMetadata(BrokerId),
+    /// The addresses of the brokers that the metadata omits, from a broker that it lists.
+    FencedBrokers,
+    /// The same from the bootstrap server with this index, which may be one of them.
+    BootstrapServer(usize),
     Reassignments,
     HighWatermarks(BrokerId),
     EndOffsets(BrokerId),
@@ -44,11 +51,14 @@ impl AttachedClusterPollKind {
         match self {
             AttachedClusterPollKind::Metadata => "metadata",
             AttachedClusterPollKind::MetadataInView => "in view",
+            AttachedClusterPollKind::BrokerMetadata(_) => "broker metadata",
+            AttachedClusterPollKind::FencedBrokers => "fenced brokers",
+            AttachedClusterPollKind::BootstrapServer(_) => "bootstrap server",
             AttachedClusterPollKind::Probe(_) => "probe",
             AttachedClusterPollKind::HighWatermarks(_) => "watermarks",
             AttachedClusterPollKind::EndOffsets(_) => "ends",
             AttachedClusterPollKind::StartOffsets(_) => "starts",
-            AttachedClusterPollKind::Quorum => "quorum",
+            AttachedClusterPollKind::Quorum(_) => "quorum",
             AttachedClusterPollKind::Groups(_) => "groups",
             AttachedClusterPollKind::ClassicGroups(_) => "classic groups",
             AttachedClusterPollKind::ConsumerGroups(_) => "consumer groups",
@@ -75,7 +85,7 @@ impl AttachedClusterPollKind {
                 AttachedClusterDataKind::Offsets
             }
             AttachedClusterPollKind::EndOffsets(_) => AttachedClusterDataKind::FollowerOffsets,
-            AttachedClusterPollKind::Quorum => AttachedClusterDataKind::Quorum,
+            AttachedClusterPollKind::Quorum(_) => AttachedClusterDataKind::Quorum,
             AttachedClusterPollKind::Groups(_)
             | AttachedClusterPollKind::ClassicGroups(_)
             | AttachedClusterPollKind::CommittedOffsets(_) => AttachedClusterDataKind::Groups,
@@ -96,6 +106,9 @@ impl AttachedClusterPollKind {
             | AttachedClusterPollKind::StreamsGroups(_)
             | AttachedClusterPollKind::ShareStartOffsets(_)
             | AttachedClusterPollKind::EligibleLeaders
+            | AttachedClusterPollKind::BrokerMetadata(_)
+            | AttachedClusterPollKind::FencedBrokers
+            | AttachedClusterPollKind::BootstrapServer(_)
             | AttachedClusterPollKind::Quotas => return None,
         })
     }
@@ -113,6 +126,9 @@ impl AttachedClusterPollKind {
             && !matches!(
                 self,
                 AttachedClusterPollKind::Probe(_)
+                    | AttachedClusterPollKind::BrokerMetadata(_)
+                    | AttachedClusterPollKind::FencedBrokers
+                    | AttachedClusterPollKind::BootstrapServer(_)
                     | AttachedClusterPollKind::EligibleLeaders
                     | AttachedClusterPollKind::Reassignments
             )
@@ -139,7 +155,7 @@ impl AttachedClusterPollKind {
             }
             AttachedClusterPollKind::Probe(_) => count == Some(ClusterMetric::Alive),
             AttachedClusterPollKind::Reassignments => count == Some(ClusterMetric::UnderReplicated),
-            AttachedClusterPollKind::Quorum => {
+            AttachedClusterPollKind::Quorum(_) => {
                 matches!(predicate, ClusterPredicate::Controller { .. }) || count == Some(ClusterMetric::QuorumEpoch)
             }
             AttachedClusterPollKind::HighWatermarks(_) => {
@@ -162,6 +178,9 @@ impl AttachedClusterPollKind {
             | AttachedClusterPollKind::Transactions(_)
             | AttachedClusterPollKind::TransactionDetails(_)
             | AttachedClusterPollKind::Producers
+            | AttachedClusterPollKind::BrokerMetadata(_)
+            | AttachedClusterPollKind::FencedBrokers
+            | AttachedClusterPollKind::BootstrapServer(_)
             | AttachedClusterPollKind::EligibleLeaders => false,
         }
     }

@@ -4,21 +4,34 @@ use super::super::remote_state::PolledBroker;
 use super::super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST};
 use super::poll_kind::AttachedClusterPollKind;
 use super::{ClusterPoller, InFlightClusterPoll};
-use kafka_protocol::messages::DescribeQuorumResponse;
+use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
+use kafka_protocol::messages::{DescribeQuorumResponse, MetadataResponse};
 use kafkarium_client::DestinationBroker;
 use kafkarium_net::wall_ms;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl ClusterPoller {
-    fn on_describe_quorum(&mut self, now_ms: u64, from: DestinationBroker, response: &DescribeQuorumResponse) {
-        let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-        let has_leader = partitions.any(|partition| partition.error_code == 0 && partition.leader_id.0 >= 0);
-        if has_leader && let DestinationBroker::Broker(broker) = from {
-            self.metadata_broker = Some(broker);
+    fn on_describe_quorum(
+        &mut self,
+        now_ms: u64,
+        pending: &InFlightClusterPoll,
+        broker: BrokerId,
+        response: &DescribeQuorumResponse,
+    ) {
+        if !self.remote.is_from_active_controller(response) {
+            return self.on_controller_failure(pending.at_ms, broker);
         }
-        self.deferred_quorum = (has_leader && self.remote.lacks_controller()).then(|| response.clone());
+
+        self.sources.on_controller_response(now_ms, broker);
+        self.choose_metadata_source();
+        if self.remote.metadata_source == Some(broker) {
+            self.remote.controller_seen_ms = Some(now_ms);
+        }
+
+        self.deferred_quorum = self.remote.lacks_controller().then(|| response.clone());
         if self.deferred_quorum.is_some() {
             self.last_sent_ms.remove(&AttachedClusterPollKind::Metadata);
         } else {
@@ -26,25 +39,70 @@ impl ClusterPoller {
         }
     }
 
+    /// Compares a broker's metadata with that of the others, and adopts it if it is the one that counts.
+    fn on_metadata(&mut self, now_ms: u64, pending: &InFlightClusterPoll, response: &MetadataResponse) {
+        let from = match (pending.kind, pending.to) {
+            (AttachedClusterPollKind::BootstrapServer(_), _) | (_, DestinationBroker::Any) => None,
+            (_, DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)) => Some(broker),
+        };
+        if let Some(broker) = from {
+            let comparison = self.remote.compare_metadata(broker, response);
+            self.sources.on_metadata(now_ms, broker, &comparison);
+            self.choose_metadata_source();
+
+            let claimed = if self.sources.is_zombie(broker) { comparison.stale_leaderships } else { BTreeMap::new() };
+            self.remote.stale_leaderships.insert(broker, claimed);
+            self.remote.updated_brokers.insert(broker);
+        }
+
+        // It is unknown which broker a bootstrap server is, so its metadata only counts while there is no other.
+        let counts = match from {
+            Some(_) => from == self.sources.source(),
+            None => pending.to == DestinationBroker::Any && self.sources.source().is_none(),
+        };
+        if counts {
+            self.adopt_metadata(now_ms, from, response, pending.is_full);
+        } else {
+            self.remote.learn_addresses(response);
+        }
+        self.announce_addresses();
+    }
+
+    fn adopt_metadata(&mut self, now_ms: u64, from: Option<BrokerId>, response: &MetadataResponse, is_full: bool) {
+        let before = Arc::clone(&self.remote.image);
+        let is_correction = !self.has_compared_once && from != self.remote.metadata_source;
+
+        self.bootstrap_error = None;
+        self.remote.on_metadata(now_ms, from, response, is_full);
+        if is_full {
+            self.last_sent_ms.insert(AttachedClusterPollKind::Metadata, now_ms);
+        }
+        if let Some(quorum) = self.deferred_quorum.take_if(|_| is_full) {
+            self.remote.on_describe_quorum(now_ms, wall_ms(), &quorum);
+        }
+        if Arc::ptr_eq(&before, &self.remote.image) {
+            return;
+        }
+
+        // Only the list of moves shows whether a replica is missing or being added.
+        self.last_sent_ms.remove(&AttachedClusterPollKind::Reassignments);
+        self.remote.is_first_metadata_corrected |= is_correction;
+    }
+
+    /// Passes the addresses of all known brokers to the driver.
+    fn announce_addresses(&mut self) {
+        let address = |(id, node): (&BrokerId, &PolledBroker)| (*id, node.host.clone(), node.port);
+        self.addresses = self.remote.nodes.iter().map(address).collect();
+    }
+
     /// Handles a response.
     pub(super) fn on_response(&mut self, now_ms: u64, pending: &InFlightClusterPoll, response: &Response) {
         match (pending.kind, response) {
-            (
-                AttachedClusterPollKind::Metadata | AttachedClusterPollKind::MetadataInView,
-                Response::Metadata(response),
-            ) => {
-                self.bootstrap_error = None;
-                let before = Arc::clone(&self.remote.image);
-                self.remote.on_metadata(now_ms, response, pending.is_full);
-                if let Some(quorum) = self.deferred_quorum.take_if(|_| pending.is_full) {
-                    self.remote.on_describe_quorum(now_ms, wall_ms(), &quorum);
-                }
-                if !Arc::ptr_eq(&before, &self.remote.image) {
-                    // Only the list of moves shows whether a replica is missing or being added.
-                    self.last_sent_ms.remove(&AttachedClusterPollKind::Reassignments);
-                }
-                let address = |(id, node): (&BrokerId, &PolledBroker)| (*id, node.host.clone(), node.port);
-                self.addresses = self.remote.nodes.iter().map(address).collect();
+            (AttachedClusterPollKind::Probe(_), _) => {}
+            (_, Response::Metadata(response)) => self.on_metadata(now_ms, pending, response),
+            (_, Response::DescribeCluster(response)) => {
+                self.remote.on_describe_cluster(response);
+                self.announce_addresses();
             }
             (AttachedClusterPollKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(now_ms, broker, (CONSUMER_REPLICA_ID, LATEST), response);
@@ -59,8 +117,8 @@ impl ClusterPoller {
                 self.remote.is_without_quotas =
                     response.error_code == 0 && response.entries.as_ref().is_none_or(Vec::is_empty);
             }
-            (AttachedClusterPollKind::Quorum, Response::DescribeQuorum(response)) => {
-                self.on_describe_quorum(now_ms, pending.to, response)
+            (AttachedClusterPollKind::Quorum(broker), Response::DescribeQuorum(response)) => {
+                self.on_describe_quorum(now_ms, pending, broker, response)
             }
             (
                 AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::BrokerConfigs,
@@ -81,11 +139,18 @@ impl ClusterPoller {
                 self.remote.on_describe_producers(response)
             }
             (AttachedClusterPollKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
-                self.remote.on_describe_topic_partitions(response)
+                self.remote.on_describe_topic_partitions(response);
+                self.eligible_leaders_cursor = response.next_cursor.as_ref().map(|next| {
+                    Cursor::default()
+                        .with_topic_name(next.topic_name.clone())
+                        .with_partition_index(next.partition_index)
+                });
             }
             (AttachedClusterPollKind::Reassignments, Response::ListPartitionReassignments(response)) => {
                 self.remote.on_reassignments(response)
             }
+            // A fenced broker does not know that other brokers coordinate its groups now.
+            _ if matches!(pending.to, DestinationBroker::Broker(broker) if !self.remote.is_listed(broker)) => {}
             _ => self.on_group_response(now_ms, pending, response),
         }
     }

@@ -67,6 +67,8 @@ pub(crate) struct AttachedClusterGroup {
     pub(crate) before_rebalance_ms: Option<u64>,
     /// When its committed offsets were last received.
     pub(crate) offsets_ms: Option<u64>,
+    /// When they were last requested for this group alone.
+    pub(crate) offsets_requested_ms: Option<u64>,
 }
 
 /// The states of a classic group, and of the newer protocol those that are nearest.
@@ -226,11 +228,6 @@ impl PolledClusterState {
         }
         self.mark_data_available(AttachedClusterDataKind::Groups);
         self.updated_brokers.insert(broker);
-        if self.nodes.get(&broker).is_some_and(|node| !node.is_listed) {
-            // It is fenced, and does not know that other brokers coordinate its groups now.
-            self.groups.remove(&broker);
-            return;
-        }
 
         let mut reported = BTreeMap::new();
         for listed in &response.groups {
@@ -249,6 +246,7 @@ impl PolledClusterState {
                 described_ms: None,
                 before_rebalance_ms: None,
                 offsets_ms: None,
+                offsets_requested_ms: None,
             });
             group.snapshot.partition = coordinator_pseudo_partition(broker);
             if !listed.group_state.is_empty() {
@@ -306,9 +304,12 @@ impl PolledClusterState {
         response: &ConsumerGroupDescribeResponse,
     ) {
         for reported in &response.groups {
-            if ErrorCode::from_code(reported.error_code) == ErrorCode::GroupIdNotFound
-                || !self.check_group_success(reported.group_id.as_str(), reported.error_code)
-            {
+            // Kafka 3.9 has the API, and refuses it while the protocol is turned off.
+            let is_missing = matches!(
+                ErrorCode::from_code(reported.error_code),
+                ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion
+            );
+            if is_missing || !self.check_group_success(reported.group_id.as_str(), reported.error_code) {
                 continue;
             }
             let members = reported.members.iter().map(consumer_member_snapshot).collect();

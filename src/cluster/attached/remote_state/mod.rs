@@ -7,33 +7,32 @@
 
 mod configs;
 mod groups;
+mod metadata;
 mod quorum;
 mod share_and_streams_groups;
 mod transactions;
 
 pub(super) use configs::MIN_ISR;
-pub(super) use groups::DescribedGroupType;
+pub(super) use groups::{AttachedClusterGroup, DescribedGroupType};
+pub(super) use metadata::MetadataComparison;
 pub(super) use quorum::PolledQuorum;
 
 use super::requests::{DEBUGGING_REPLICA_ID, EARLIEST};
-use groups::AttachedClusterGroup;
-use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
-use kafka_protocol::messages::{self as m, MetadataResponse};
+
+use kafka_protocol::messages as m;
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource, is_authorization_error};
 use kafkarium_base::log_summary::ProducerStateDetail;
 use kafkarium_base::time::Instant;
-use kafkarium_cluster::published_incident::CLUSTER_ID_PREFIX;
-use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{ReplicaRole, ReplicaStateReport};
 use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_observer::observation::DiskUsage;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 use kafkarium_view::{AttachedClusterDataKind, TopicConfigRow, UnavailableClusterData};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use uuid::Uuid;
 
 /// The broker epoch of every broker: clients cannot see the real one.
 pub(super) const BROKER_EPOCH: i64 = 0;
@@ -74,6 +73,18 @@ pub(super) struct PolledClusterState {
     pub(super) image: Arc<MetadataImage>,
     /// When metadata was last received.
     pub(super) metadata_ms: Option<u64>,
+    /// The broker that has returned that metadata; `None` for a bootstrap server.
+    pub(super) metadata_source: Option<BrokerId>,
+    /// The image has changed because the first metadata was outdated, and not because something has just happened.
+    pub(super) is_first_metadata_corrected: bool,
+    /// The brokers that have replicas, and that no response has listed.
+    pub(super) hosts_without_address: BTreeSet<BrokerId>,
+    /// The partitions that a zombie still claims to lead, each with its old leader epoch.
+    pub(super) stale_leaderships: BTreeMap<BrokerId, BTreeMap<PartitionId, i32>>,
+    /// How many topics have got an id of our own, because the cluster has none.
+    invented_topic_ids: u64,
+    /// Whether each broker limits `min.insync.replicas` to the number of replicas.
+    pub(super) limits_min_isr: BTreeMap<BrokerId, bool>,
     /// The brokers that answer again since the last response with all metadata.
     pub(super) returning_brokers: BTreeSet<BrokerId>,
     /// The console has lost its last broker since the last description of the quorum.
@@ -81,7 +92,7 @@ pub(super) struct PolledClusterState {
     /// The cluster's id shows that it runs an incident for a class.
     pub(super) runs_incident: bool,
     /// The controller that the metadata names. With KRaft it is any broker (KIP-590).
-    controller: Option<BrokerId>,
+    pub(super) controller: Option<BrokerId>,
     /// The cluster does not support DescribeQuorum, so it uses ZooKeeper.
     pub(super) is_zookeeper: bool,
     /// The cluster has reported that it has no client quota.
@@ -91,11 +102,12 @@ pub(super) struct PolledClusterState {
     pub(super) quorum: Option<PolledQuorum>,
     /// When a broker last returned an answer of the controller. It may have been cut off since, and then its metadata is old.
     pub(super) controller_seen_ms: Option<u64>,
-    /// How many requests for the quorum failed in a row.
-    quorum_failures: u32,
+    /// None of the brokers that answer reaches a controller.
+    is_controller_unreachable: bool,
     pub(super) groups: BTreeMap<BrokerId, BTreeMap<Arc<str>, AttachedClusterGroup>>,
     pub(super) transactions: BTreeMap<BrokerId, BTreeMap<Arc<str>, TransactionalIdSnapshot>>,
     pub(super) disks: BTreeMap<BrokerId, DiskUsage>,
+    pub(super) failed_log_dirs: BTreeMap<BrokerId, Vec<String>>,
     /// The producers of the partition in the detail view.
     pub(super) producers: Option<(PartitionId, Vec<ProducerStateDetail>)>,
     /// Settings of the topics that were in view.
@@ -118,47 +130,6 @@ fn to_broker_id(broker: m::BrokerId) -> Option<BrokerId> {
 
 fn to_broker_ids(brokers: &[m::BrokerId]) -> Vec<BrokerId> {
     brokers.iter().copied().filter_map(to_broker_id).collect()
-}
-
-/// A topic's id. Clusters before 2.8 have none: a hash of the name replaces it.
-fn topic_id_or_hash(name: &str, id: Uuid) -> TopicId {
-    if !id.is_nil() {
-        return TopicId(id);
-    }
-    // FNV-1a with 128 bits.
-    let hash = name.bytes().fold(0x6c62_272e_07bb_0142_62b8_2175_6295_c58d_u128, |hash, byte| {
-        (hash ^ u128::from(byte)).wrapping_mul(0x0000_0000_0100_0000_0000_0000_0000_013b)
-    });
-    TopicId(Uuid::from_u128(hash))
-}
-
-/// A partition from metadata. Fields that only other responses contain keep their known values.
-fn to_partition_state(reported: &MetadataResponsePartition, known: Option<&PartitionState>) -> PartitionState {
-    let leader = to_broker_id(reported.leader_id);
-    let epoch = match known {
-        Some(known) if reported.leader_epoch < 0 => known.leader_epoch + i32::from(known.leader != leader),
-        _ => reported.leader_epoch.max(0),
-    };
-    if let Some(known) = known.filter(|known| epoch < known.leader_epoch) {
-        return known.clone();
-    }
-    let isr = to_broker_ids(&reported.isr_nodes);
-    let previous =
-        |list: fn(&PartitionState) -> &Vec<BrokerId>| known.map(|known| list(known).clone()).unwrap_or_default();
-    PartitionState {
-        elr: previous(|known| &known.elr).into_iter().filter(|broker| !isr.contains(broker)).collect(),
-        last_known_elr: Vec::new(),
-        adding: previous(|known| &known.adding),
-        removing: previous(|known| &known.removing),
-        replicas: to_broker_ids(&reported.replica_nodes),
-        isr,
-        leader,
-        leader_epoch: epoch,
-        partition_epoch: 0,
-        is_recovering: false,
-        last_in_sync: Vec::new(),
-        damaged: Vec::new(),
-    }
 }
 
 fn cluster_describe_acl() -> RequiredAcl {
@@ -216,100 +187,6 @@ impl PolledClusterState {
                 self.mark_data_unavailable(part, error.name(), hint);
                 false
             }
-        }
-    }
-
-    /// Stores a Metadata response; `is_full`: it lists all topics.
-    pub(super) fn on_metadata(&mut self, now_ms: u64, response: &MetadataResponse, is_full: bool) {
-        self.metadata_ms = Some(now_ms);
-        if is_full {
-            self.updated_brokers.append(&mut self.returning_brokers);
-        }
-        self.runs_incident = response.cluster_id.as_ref().is_some_and(|id| id.starts_with(CLUSTER_ID_PREFIX));
-        self.controller = to_broker_id(response.controller_id);
-        self.update_nodes(response);
-        let mut topics: Vec<TopicImage> = Vec::new();
-        let mut removed: BTreeSet<String> = match is_full {
-            true => self.image.topic_ids.keys().cloned().collect(),
-            false => BTreeSet::new(),
-        };
-        for topic in &response.topics {
-            let Some(name) = topic.name.as_ref().map(|name| name.0.to_string()) else { continue };
-            match ErrorCode::from_code(topic.error_code) {
-                ErrorCode::None | ErrorCode::LeaderNotAvailable => {
-                    removed.remove(&name);
-                    topics.extend(self.topic_if_changed(&name, topic));
-                }
-                ErrorCode::UnknownTopicOrPartition => _ = removed.insert(name),
-                error => {
-                    let right = || RequiredAcl::new("Describe", RequiredAclResource::Topic(name));
-                    self.check_success_with_acl(
-                        AttachedClusterDataKind::Topics,
-                        error.code(),
-                        right,
-                        "Describe on the topics shows them",
-                    );
-                }
-            }
-        }
-        removed.retain(|name| self.image.topic_ids.contains_key(name));
-        if topics.is_empty() && removed.is_empty() {
-            return;
-        }
-        self.update_image(|image| {
-            let renewed = topics.iter().map(|topic| topic.name.as_str());
-            for name in removed.iter().map(String::as_str).chain(renewed) {
-                // Another topic may have its name by now.
-                if let Some(id) = image.topic_ids.remove(name) {
-                    image.topics.remove(&id);
-                }
-            }
-            for topic in topics {
-                image.topic_ids.insert(topic.name.clone(), topic.id);
-                image.topics.insert(topic.id, Arc::new(topic));
-            }
-        });
-    }
-
-    /// A topic from metadata, if it differs from the known one.
-    fn topic_if_changed(&self, name: &str, reported: &MetadataResponseTopic) -> Option<TopicImage> {
-        let id = topic_id_or_hash(name, reported.topic_id);
-        let known = self.image.topics.get(&id);
-        let partition = |reported: &MetadataResponsePartition| {
-            let number = reported.partition_index;
-            let known = known.and_then(|known| known.partitions.get(&number));
-            (number, to_partition_state(reported, known))
-        };
-        let topic =
-            TopicImage { name: name.to_owned(), id, partitions: reported.partitions.iter().map(partition).collect() };
-        known.is_none_or(|known| **known != topic).then_some(topic)
-    }
-
-    fn update_nodes(&mut self, response: &MetadataResponse) {
-        self.nodes.values_mut().for_each(|node| node.is_listed = false);
-        for broker in &response.brokers {
-            let node = PolledBroker {
-                host: broker.host.to_string(),
-                port: u16::try_from(broker.port).unwrap_or(0),
-                rack: broker.rack.as_ref().map(ToString::to_string),
-                is_listed: true,
-            };
-            self.nodes.extend(to_broker_id(broker.node_id).map(|id| (id, node)));
-        }
-        let image = |node: &PolledBroker| BrokerImage {
-            broker_epoch: BROKER_EPOCH,
-            incarnation: Uuid::nil(),
-            directory: DirectoryId(Uuid::nil()),
-            host: node.host.clone(),
-            port: node.port,
-            rack: node.rack.clone(),
-            fenced: !node.is_listed,
-            in_controlled_shutdown: false,
-            is_controller: false,
-        };
-        let brokers: BTreeMap<BrokerId, BrokerImage> = self.nodes.iter().map(|(id, node)| (*id, image(node))).collect();
-        if brokers != self.image.brokers {
-            self.update_image(|image| image.brokers = brokers);
         }
     }
 
@@ -419,18 +296,22 @@ impl PolledClusterState {
             return;
         }
         self.updated_brokers.insert(broker);
-        let mut used = 0_u64;
-        let mut total = 0_u64;
+        let mut volumes = Vec::new();
+        let mut failed = Vec::new();
         let mut logs = 0_u64;
         for dir in &response.results {
+            if ErrorCode::from_code(dir.error_code) == ErrorCode::KafkaStorageError {
+                failed.push(dir.log_dir.to_string());
+                continue;
+            }
             if !self.check_success_with_acl(AttachedClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint)
             {
                 return;
             }
+
             let unsigned = |bytes: i64| u64::try_from(bytes).ok();
-            if let (Some(all), Some(free)) = (unsigned(dir.total_bytes), unsigned(dir.usable_bytes)) {
-                total += all;
-                used += all.saturating_sub(free);
+            if let (Some(total @ 1..), Some(free)) = (unsigned(dir.total_bytes), unsigned(dir.usable_bytes)) {
+                volumes.push(DiskUsage { bytes: total.saturating_sub(free), limit: Some(total), is_full: free == 0 });
             }
             for topic in &dir.topics {
                 for log in topic.partitions.iter().filter(|log| !log.is_future_key) {
@@ -449,8 +330,13 @@ impl PolledClusterState {
             return;
         }
         self.mark_data_available(AttachedClusterDataKind::Sizes);
-        if total > 0 {
-            self.disks.insert(broker, DiskUsage { bytes: used, limit: Some(total), is_full: used == total });
+        self.failed_log_dirs.insert(broker, failed);
+
+        // Space in one log directory does not help the partitions in another, so the fullest one counts.
+        let used_permille =
+            |volume: &DiskUsage| u128::from(volume.bytes) * 1_000 / u128::from(volume.limit.unwrap_or(1));
+        if let Some(fullest) = volumes.into_iter().max_by_key(used_permille) {
+            self.disks.insert(broker, fullest);
         } else if is_full {
             self.disks.insert(broker, DiskUsage { bytes: logs, ..DiskUsage::default() });
         }
@@ -567,11 +453,12 @@ impl PolledClusterState {
         let stalled = mark
             .filter(|mark| leads && mark.leader_epoch == state.leader_epoch && mark.is_stalled)
             .and_then(|mark| mark.uncommitted_since_ms);
+        let claimed_epoch = self.stale_leaderships.get(&broker).and_then(|claimed| claimed.get(&id)).filter(|_| !leads);
         Some(ReplicaStateReport {
             partition: id,
             log: LogId(0),
-            role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },
-            leader_epoch: state.leader_epoch,
+            role: if leads || claimed_epoch.is_some() { ReplicaRole::Leader } else { ReplicaRole::Follower },
+            leader_epoch: claimed_epoch.copied().unwrap_or(state.leader_epoch),
             log_start: log.log_start.or(of_leader).unwrap_or(0),
             log_end,
             persisted_end: log_end,
@@ -592,6 +479,16 @@ impl PolledClusterState {
             let log = leader.and_then(|leader| self.replica_logs.get(&leader)?.get(id));
             leader.is_none() || log.is_some_and(|log| log.log_start.is_some())
         })
+    }
+
+    /// Whether the brokers require all of `min.insync.replicas` even of a partition with fewer replicas. During an upgrade only some do.
+    pub(super) fn has_unlimited_min_isr(&self) -> bool {
+        !self.limits_min_isr.is_empty() && self.limits_min_isr.values().all(|limits| !limits)
+    }
+
+    /// Whether the metadata that counts lists a broker as alive.
+    pub(super) fn is_listed(&self, broker: BrokerId) -> bool {
+        self.nodes.get(&broker).is_some_and(|node| node.is_listed)
     }
 
     /// Whether the sizes of all logs of a topic's leaders are known.

@@ -13,9 +13,6 @@ use std::collections::BTreeMap;
 /// A member that has fetched nothing for this long does not take part, in milliseconds (Kafka's `controller.quorum.fetch.timeout.ms` is 2 s).
 const ABSENT_MS: i64 = 6_000;
 
-/// Brokers forward the request to the controller. After this many failures in a row there is none.
-const FAILURES_MAX: u32 = 2;
-
 /// A member's position in the metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PolledQuorumMember {
@@ -70,26 +67,41 @@ fn unknown_quorum() -> QuorumNodeStatus {
 }
 
 impl PolledClusterState {
+    /// Whether a response shows that its broker reaches the active controller, which also is the one that denies the request. A
+    /// controller that is cut off answers with an old epoch until it resigns.
+    pub(crate) fn is_from_active_controller(&self, response: &DescribeQuorumResponse) -> bool {
+        let partition = response.topics.iter().flat_map(|topic| &topic.partitions).next();
+        let error_code = partition
+            .filter(|_| response.error_code == 0)
+            .map_or(response.error_code, |partition| partition.error_code);
+        let active = self.quorum.as_ref().filter(|quorum| quorum.leader.is_some());
+
+        match ErrorCode::from_code(error_code) {
+            ErrorCode::None => partition.is_some_and(|partition| {
+                partition.leader_id.0 >= 0 && active.is_none_or(|active| partition.leader_epoch >= active.epoch)
+            }),
+            ErrorCode::NotLeaderOrFollower | ErrorCode::LeaderNotAvailable | ErrorCode::NotController => false,
+            ErrorCode::RequestTimedOut | ErrorCode::NetworkException | ErrorCode::UnknownServerError => false,
+            _ => true,
+        }
+    }
+
     /// Stores the quorum, received at `now_ms` (`wall_ms` on the wall clock).
     pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
         let hint = "Describe on the cluster shows it";
+        self.is_controller_unreachable = false;
         if !self.check_success_with_acl(
             AttachedClusterDataKind::Quorum,
             response.error_code,
             cluster_describe_acl,
             hint,
         ) {
-            if !self.unavailable.contains_key(&AttachedClusterDataKind::Quorum) {
-                self.on_describe_quorum_failure();
-            }
             return;
         }
-        self.quorum_failures = 0;
         self.is_quorum_outdated = false;
         let Some(part) = response.topics.iter().flat_map(|topic| &topic.partitions).next() else { return };
         let leader = match ErrorCode::from_code(part.error_code) {
             ErrorCode::None => to_broker_id(part.leader_id),
-            ErrorCode::NotLeaderOrFollower | ErrorCode::LeaderNotAvailable | ErrorCode::RequestTimedOut => None,
             error => return self.mark_data_unavailable(AttachedClusterDataKind::Quorum, error.name(), hint),
         };
         self.mark_data_available(AttachedClusterDataKind::Quorum);
@@ -112,7 +124,7 @@ impl PolledClusterState {
         let all = voters.chain(part.observers.iter().map(|replica| (replica, false)));
         let members =
             all.filter_map(|(replica, is_voter)| Some((to_broker_id(replica.replica_id)?, member(replica, is_voter))));
-        self.controller_seen_ms = leader.map(|_| now_ms).or(self.controller_seen_ms);
+
         self.quorum = Some(PolledQuorum {
             leader,
             epoch: part.leader_epoch,
@@ -122,10 +134,10 @@ impl PolledClusterState {
         self.mark_all_nodes_updated();
     }
 
-    /// Counts a broker that answers, but cannot describe it.
-    pub(crate) fn on_describe_quorum_failure(&mut self) {
-        self.quorum_failures += 1;
-        if let Some(quorum) = self.quorum.as_mut().filter(|_| self.quorum_failures >= FAILURES_MAX) {
+    /// Notes that none of the brokers that answer reaches a controller.
+    pub(crate) fn on_controller_unreachable(&mut self) {
+        self.is_controller_unreachable = true;
+        if let Some(quorum) = &mut self.quorum {
             quorum.leader = None;
             self.mark_all_nodes_updated();
         }
@@ -135,16 +147,9 @@ impl PolledClusterState {
         self.updated_brokers.extend(self.nodes.keys().chain(self.quorum.iter().flat_map(PolledQuorum::voters)));
     }
 
-    /// Whether the brokers name no leader of the quorum, or cannot describe it. A denied request shows nothing.
+    /// Whether no broker reaches a controller. With ZooKeeper, the metadata says so.
     pub(crate) fn lacks_controller(&self) -> bool {
-        !self.unavailable.contains_key(&AttachedClusterDataKind::Quorum)
-            && (self.quorum_failures >= FAILURES_MAX
-                || self.quorum.as_ref().is_some_and(|quorum| quorum.leader.is_none()))
-    }
-
-    /// How many requests for the quorum failed in a row.
-    pub(crate) fn describe_quorum_failure_count(&self) -> usize {
-        self.quorum_failures as usize
+        self.is_controller_unreachable || self.is_zookeeper && self.controller.is_none()
     }
 
     /// A broker's place in the quorum, in the form of its own snapshot.

@@ -199,9 +199,13 @@ impl RecordCounts {
     fn describe(self) -> String {
         let RecordCounts { acked, lost, duplicated, reordered } = self;
         if lost > acked {
-            return format!("{lost} acknowledged records lost, counting those of all producers");
+            return format!(
+                "{} lost, counting those of all producers",
+                format_counted_noun(lost, "acknowledged record")
+            );
         }
-        format!("{acked} records acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order")
+        let acked = format_counted_noun(acked, "record");
+        format!("{acked} acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order")
     }
 }
 

@@ -106,7 +106,7 @@ impl Judge<'_> {
             Problem::UnderReplicated { example, count } => {
                 let lacks_replica = |partition: PartitionTruth<'_>| partition.lacks_replica();
                 example.as_ref().is_none_or(|name| self.was(name, lacks_replica))
-                    && self.was_count(*count, lacks_replica, |_| false)
+                    && self.was_count(*count, lacks_replica, |partition| partition.state.is_under_replicated())
             }
             Problem::Reassigning(count) => {
                 let moves = |partition: PartitionTruth<'_>| partition.state.is_reassigning();

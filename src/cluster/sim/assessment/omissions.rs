@@ -110,6 +110,12 @@ impl Judge<'_> {
             truth
                 .must_be(name, |one| is_led(one) && !one.is_below_min_isr() && one.pending_high_watermark() == stuck_at)
         });
+        for id in &present.state.replicas {
+            let says_stale = has(findings, |problem| matches!(problem, Problem::StaleLeader(_)));
+            self.require("missing stale_leader", format!("{name} on {id}"), says_stale, |truth| {
+                truth.is_observable(*id) && truth.must_be(name, |one| is_stale_leader(one, *id) && is_led(one))
+            });
+        }
         if is_hosted {
             present.state.replicas.iter().for_each(|id| self.require_replica_findings(findings, name, *id));
         }
@@ -118,10 +124,6 @@ impl Judge<'_> {
     /// Requires the findings that need a broker's own reports and measurements.
     fn require_replica_findings(&mut self, findings: &[Finding], name: &PartitionName, id: BrokerId) {
         let subject = format!("{name} on {id}");
-        let says_stale = has(findings, |problem| matches!(problem, Problem::StaleLeader(_)));
-        self.require("missing stale_leader", &subject, says_stale, |truth| {
-            truth.must_be(name, |one| is_stale_leader(one, id) && one.serving_leader().is_some())
-        });
 
         // A fault needs a finding once it has an effect: here, it keeps a running replica out of the ISR.
         let is_kept_out =

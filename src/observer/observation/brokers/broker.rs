@@ -10,7 +10,7 @@ use super::super::partitions::BrokerPartitionCounts;
 use crate::meter::{RateMeter, TimeSeriesRing};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus};
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, NodeName, OutageSummary, QuorumRoleView};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -58,6 +58,12 @@ pub(crate) struct BrokerOutage {
     pub(crate) was_unclean: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) disk_replaced_at_ms: Option<u64>,
+    /// In an attached cluster, the outage began between this time and `at_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) earliest_ms: Option<u64>,
+    /// The same for `last_election_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) earliest_election_ms: Option<u64>,
 }
 
 /// The observed state of one broker: the state of its process, its latest snapshot and its rates.
@@ -109,6 +115,12 @@ pub(crate) struct ObservedBroker {
     /// The error of its disk, if that has ended its process.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) disk_error: Option<String>,
+    /// The log directories that have failed while it keeps running (KIP-112).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) failed_log_dirs: Vec<String>,
+    /// In an attached cluster: the partitions that it leads by its own metadata, and that have another leader in a later epoch.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) stale_leaderships: Vec<PartitionId>,
     log_bytes: u64,
     /// The badges of the faults that act on it.
     pub(crate) chips: Vec<FaultBadge>,
@@ -146,6 +158,8 @@ impl ObservedBroker {
             out_history: TimeSeriesRing::new(HISTORY_EVERY_MS, HISTORY_LENGTH),
             disk: None,
             disk_error: None,
+            failed_log_dirs: Vec::new(),
+            stale_leaderships: Vec::new(),
             log_bytes: 0,
             chips: Vec::new(),
             snapshot_at_ms: at_ms,
@@ -161,8 +175,14 @@ impl ObservedBroker {
         !self.state.is_dead() && self.disk.is_some_and(|disk| disk.is_full)
     }
 
-    /// The host changed the state of its process, or the process ended by itself.
-    pub(crate) fn set_process_state(&mut self, at_ms: u64, state: BrokerState, start_event: Option<CausalEventId>) {
+    /// The host changed the state of its process, or the process ended by itself: at `at_ms`, or between `earliest_ms` and then.
+    pub(crate) fn set_process_state(
+        &mut self,
+        earliest_ms: Option<u64>,
+        at_ms: u64,
+        state: BrokerState,
+        start_event: Option<CausalEventId>,
+    ) {
         let is_outage = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Stopping);
         let was_down = self.host_state.is_dead() || self.host_state == BrokerState::Suspended;
         match &mut self.outage {
@@ -178,6 +198,8 @@ impl ObservedBroker {
                     start_event,
                     was_unclean: false,
                     disk_replaced_at_ms: None,
+                    earliest_ms,
+                    earliest_election_ms: None,
                 });
                 self.truncated_records = 0;
                 self.is_back = false;
@@ -226,7 +248,7 @@ impl ObservedBroker {
     }
 
     /// Updates its state from the metadata. True if it changed.
-    pub(crate) fn update_state(&mut self, at_ms: u64, image: &MetadataImage) -> bool {
+    pub(crate) fn update_state(&mut self, at_ms: u64, image: &MetadataImage, is_attached: bool) -> bool {
         // The registration of an earlier process does not count.
         let registered = image.brokers.get(&self.id).filter(|known| self.broker_epoch == Some(known.broker_epoch));
         let state = match (&self.host_state, registered) {
@@ -236,6 +258,9 @@ impl ObservedBroker {
                 BrokerState::Running
             }
             (BrokerState::Running, _) if self.was_unfenced => BrokerState::Fenced,
+
+            // A broker of Kafka accepts no connection before it is unfenced for the first time.
+            (BrokerState::Running, Some(_)) if is_attached => BrokerState::Fenced,
             (BrokerState::Running, _) => BrokerState::Starting,
             (state, _) => state.clone(),
         };
@@ -266,11 +291,12 @@ impl ObservedBroker {
         true
     }
 
-    /// Records that a partition it led has a new leader elsewhere.
-    pub(crate) fn record_leader_change(&mut self, at_ms: u64) {
+    /// Records that a partition it led has a new leader elsewhere, since `at_ms` or since a time between `earliest_ms` and then.
+    pub(crate) fn record_leader_change(&mut self, earliest_ms: Option<u64>, at_ms: u64) {
         if let Some(outage) = self.outage.as_mut().filter(|outage| outage.back_at_ms.is_none()) {
             outage.elected += 1;
             outage.last_election_ms = outage.last_election_ms.max(at_ms);
+            outage.earliest_election_ms = outage.earliest_election_ms.max(earliest_ms);
         }
     }
 
@@ -336,12 +362,17 @@ impl ObservedBroker {
 
     pub(crate) fn outage_summary(&self, session_timeout_ms: u64, has_controller: bool) -> Option<OutageSummary> {
         let outage = self.outage.as_ref()?;
+        let is_bounded = outage.earliest_ms.is_some() || outage.earliest_election_ms.is_some();
+        let first_election_ms = outage.earliest_election_ms.unwrap_or(outage.last_election_ms);
+
         Some(OutageSummary {
             broker: self.id,
             at_ms: outage.at_ms,
+            earliest_ms: outage.earliest_ms,
             state: outage.state.clone(),
             elected: outage.elected,
-            took_ms: outage.last_election_ms - outage.at_ms,
+            took_ms: outage.last_election_ms - outage.earliest_ms.unwrap_or(outage.at_ms),
+            took_at_least_ms: is_bounded.then(|| first_election_ms.saturating_sub(outage.at_ms)),
             fence_at_ms: self.predicted_fencing_ms(session_timeout_ms, has_controller),
             back_at_ms: outage.back_at_ms,
             is_clean: !outage.was_unclean,

@@ -22,7 +22,7 @@ use broker::{DiskUsage, ObservedBroker};
 use disk_loss::ObservedDiskRecordLosses;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumRole};
-use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{ActiveFault, BrokerState, NodeName};
 use std::collections::BTreeMap;
 
@@ -203,10 +203,11 @@ impl ObservedBrokers {
         id: BrokerId,
         state: BrokerState,
         event: Option<CausalEventId>,
+        earliest_ms: Option<u64>,
         at_ms: u64,
     ) {
         if let Some(node) = self.nodes.get_mut(&id) {
-            node.set_process_state(at_ms, state, event);
+            node.set_process_state(earliest_ms, at_ms, state, event);
             self.io.forget_broker(id);
         }
     }
@@ -216,6 +217,18 @@ impl ObservedBrokers {
         let Some(node) = self.nodes.get_mut(&id) else { return false };
         let was_full = node.disk.replace(disk).is_some_and(|known| known.is_full);
         was_full != disk.is_full
+    }
+
+    /// Returns whether they have changed.
+    pub(crate) fn set_failed_log_dirs(&mut self, id: BrokerId, paths: &[String]) -> bool {
+        let node = self.nodes.get_mut(&id).filter(|node| node.failed_log_dirs != paths);
+        node.map(|node| node.failed_log_dirs = paths.to_vec()).is_some()
+    }
+
+    /// Returns whether they have changed.
+    pub(crate) fn set_stale_leaderships(&mut self, id: BrokerId, partitions: Vec<PartitionId>) -> bool {
+        let node = self.nodes.get_mut(&id).filter(|node| node.stale_leaderships != partitions);
+        node.map(|node| node.stale_leaderships = partitions).is_some()
     }
 
     pub(crate) fn record_disk_replacement(&mut self, id: BrokerId, at_ms: u64) {
@@ -267,10 +280,11 @@ impl ObservedBrokers {
         image: &MetadataImage,
         partitions: &ObservedPartitions,
         timeline: &mut ObservedTimeline,
+        is_attached: bool,
     ) -> bool {
         let mut has_changed = false;
         for node in self.nodes.values_mut() {
-            if node.update_state(timeline.now_ms(), image) {
+            if node.update_state(timeline.now_ms(), image, is_attached) {
                 has_changed = true;
                 if node.state == BrokerState::Running
                     && let Some(start) = node.state_event
@@ -328,9 +342,9 @@ impl ObservedBrokers {
     }
 
     /// Records that a partition that a broker led has another leader.
-    pub(crate) fn record_leader_change(&mut self, former_leader: BrokerId, at_ms: u64) {
+    pub(crate) fn record_leader_change(&mut self, former_leader: BrokerId, earliest_ms: Option<u64>, at_ms: u64) {
         if let Some(node) = self.nodes.get_mut(&former_leader) {
-            node.record_leader_change(at_ms);
+            node.record_leader_change(earliest_ms, at_ms);
         }
     }
 

@@ -111,10 +111,16 @@ impl Diagnoser<'_> {
         let suspects = vec![FaultSuspect::Partition { partition: name.clone() }];
         let since_ms = partition.isr_change.map_or(partition.severity_since_ms, |change| change.at_ms);
         let missing: Vec<_> = partition.out_of_sync().into_iter().map(|id| self.brokers.name_of(id)).collect();
-        let advice = format!(
-            "Producers get NOT_ENOUGH_REPLICAS until enough replicas are in sync again, or the setting is lower. {name} lacks {}.",
-            format_nodes(&missing)
-        );
+        let advice = if *min_isr as usize > state.replicas.len() {
+            format!(
+                "Producers get NOT_ENOUGH_REPLICAS until {name} has more replicas, or the setting is lower. Kafka limits it to the number of replicas only from 3.7 on."
+            )
+        } else {
+            format!(
+                "Producers get NOT_ENOUGH_REPLICAS until enough replicas are in sync again, or the setting is lower. {name} lacks {}.",
+                format_nodes(&missing)
+            )
+        };
         let diagnosis = certain_diagnosis(DiagnosisCause::NotEnoughReplicas, suspects, symptom, summary, since_ms);
         Some(ClusterProblemDiagnosis { details: vec![advice], ..diagnosis })
     }

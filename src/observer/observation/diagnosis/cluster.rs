@@ -20,6 +20,7 @@ impl Diagnoser<'_> {
         let mut found: Vec<ClusterProblemDiagnosis> =
             self.brokers.iter().filter_map(|one| self.diagnose_broker_process(one)).collect();
         found.extend(self.diagnose_full_disks());
+        found.extend(self.brokers.iter().filter_map(diagnose_failed_log_dirs));
         found.extend(self.diagnose_io_anomalies());
         found.extend(self.diagnose_damaged_disk());
         found.extend(self.brokers.iter().filter_map(|one| self.diagnose_catch_up(one)));
@@ -59,7 +60,7 @@ impl Diagnoser<'_> {
         }
 
         let summary = match &known.state {
-            BrokerState::Silent { reason } => format!("{name:#} does not answer: {reason}."),
+            BrokerState::Silent { reason } => format!("{name:#} {}.", BrokerState::describe_silence(reason)),
             BrokerState::Suspended => format!("{name:#} is suspended."),
             state => format!("{name:#} is down: {}.", state.description()),
         };
@@ -70,7 +71,8 @@ impl Diagnoser<'_> {
         };
 
         let mut diagnosis = certain_diagnosis(DiagnosisCause::BrokerDown, vec![suspect], symptom, summary, since_ms);
-        if self.is_attached {
+        // Any other state is known from the node command.
+        if self.is_attached && matches!(known.state, BrokerState::Silent { .. }) {
             self.add_link_suspects(&mut diagnosis, known);
         }
         Some(diagnosis)
@@ -241,6 +243,25 @@ impl Diagnoser<'_> {
         let missing = states.filter(|state| state.replicas.contains(&broker) && !state.isr.contains(&broker));
         missing.filter_map(|state| state.leader).collect()
     }
+}
+
+/// A broker with several log directories keeps running when some of them fail (KIP-112).
+fn diagnose_failed_log_dirs(known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
+    let broker = known.id;
+    let symptom = match &known.failed_log_dirs[..] {
+        _ if !known.state.is_responsive() => return None,
+        [] => return None,
+        [path] => format!("Broker {broker}'s log directory {path} has failed."),
+        paths => format!("Broker {broker}'s log directories {} have failed.", paths.join(", ")),
+    };
+
+    let summary = "The broker keeps running, and its replicas on that disk are offline.".to_owned();
+    let suspects = vec![FaultSuspect::Disk { broker }];
+    let diagnosis = certain_diagnosis(DiagnosisCause::DiskFailed, suspects, symptom, summary, known.snapshot_at_ms);
+    Some(ClusterProblemDiagnosis {
+        details: vec!["Repair or replace the disk, and restart the broker.".to_owned()],
+        ..diagnosis
+    })
 }
 
 /// One direction of a link with an anomaly.

@@ -27,7 +27,9 @@ pub(crate) fn describe_process_state(node: NodeName, state: &BrokerState) -> Opt
         BrokerState::Killed => (TimelineKind::BrokerDied, format!("kill −9 {node}")),
         BrokerState::PowerLost => (TimelineKind::BrokerDied, format!("{node} lost power")),
         BrokerState::Crashed { message } => (TimelineKind::BrokerDied, format!("{node} crashed: {message}")),
-        BrokerState::Silent { reason } => (TimelineKind::BrokerDied, format!("{node} does not answer: {reason}")),
+        BrokerState::Silent { reason } => {
+            (TimelineKind::BrokerDied, format!("{node} {}", BrokerState::describe_silence(reason)))
+        }
         BrokerState::Stopped => (TimelineKind::BrokerStopped, format!("{node} stopped")),
         BrokerState::Suspended => (TimelineKind::Suspended, format!("{node} suspended")),
         BrokerState::Starting => (TimelineKind::BrokerStarting, format!("{node} starts")),

@@ -221,7 +221,10 @@ impl<'a> Explainer<'a> {
                 Some(self.build_explanation(question, Some(self.rules.violation_event()?), None))
             }
             (Problem::RecordsLost(lost), _) => {
-                let question = format!("Why are {} acknowledged records lost?", lost.count);
+                let question = match lost.count {
+                    1 => "Why is 1 acknowledged record lost?".to_owned(),
+                    count => format!("Why are {count} acknowledged records lost?"),
+                };
                 let rule = self
                     .present_step(TimelineEventKind::RecordsLost, format!("The rule that allows it: {}.", lost.rule));
                 Some(self.build_explanation(question, self.last_election(&lost.name), Some(rule)))

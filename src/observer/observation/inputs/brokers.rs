@@ -66,7 +66,13 @@ impl Observer {
         let completes_previous = matches!(state, BrokerState::Running | BrokerState::Stopped);
         let cause = cause.or(previous_event.filter(|_| completes_previous));
 
-        self.brokers.set_process_state(id, state.clone(), description.is_some().then_some(event), at_ms);
+        self.brokers.set_process_state(
+            id,
+            state.clone(),
+            description.is_some().then_some(event),
+            events.since_ms,
+            at_ms,
+        );
         if state.is_dead() {
             self.controller.history_mut().end_term(id, at_ms);
         }
@@ -99,7 +105,12 @@ impl Observer {
 
     /// Updates the brokers' states, the controller and what depends on them.
     pub(in crate::observation) fn refresh_brokers(&mut self) {
-        if self.brokers.update_states(self.metadata.image(), &self.partitions, &mut self.timeline) {
+        if self.brokers.update_states(
+            self.metadata.image(),
+            &self.partitions,
+            &mut self.timeline,
+            self.host.is_attached(),
+        ) {
             self.changes.record_state_change();
             self.apply_liveness_to_partitions();
         }

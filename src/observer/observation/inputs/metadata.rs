@@ -11,8 +11,13 @@ use kafkarium_view::{PartitionName, TimelineEventKind};
 use std::sync::Arc;
 
 /// The size of the ISR that a write with `acks=all` needs, if `min.insync.replicas` has this value.
-fn effective_min_isr(state: &PartitionState, configured: i32) -> u32 {
-    u32::try_from(state.effective_min_isr(configured)).unwrap_or(1)
+fn effective_min_isr(state: &PartitionState, configured: i32, is_unlimited: bool) -> u32 {
+    let required = if is_unlimited {
+        u32::try_from(configured).ok()
+    } else {
+        u32::try_from(state.effective_min_isr(configured)).ok()
+    };
+    required.unwrap_or(1)
 }
 
 impl Observer {
@@ -46,7 +51,8 @@ impl Observer {
                 _ => configs::min_insync_replicas(newest, &self.host.setup().cluster, &topic.name),
             };
             last_min_isr = Some((&topic.name, configured));
-            self.apply_partition_state(*id, &topic.name, state.clone(), effective_min_isr(state, configured));
+            let min_isr = effective_min_isr(state, configured, self.partitions.has_unlimited_min_isr);
+            self.apply_partition_state(*id, &topic.name, state.clone(), min_isr);
         }
 
         if !delta.configs.is_empty() {
@@ -91,11 +97,11 @@ impl Observer {
     }
 
     /// Updates all partitions after a change of settings, because a default of the cluster applies to every topic.
-    fn refresh_min_isr(&mut self, image: &MetadataImage) {
+    pub(in crate::observation) fn refresh_min_isr(&mut self, image: &MetadataImage) {
         for topic in image.topics.values() {
             let configured = configs::min_insync_replicas(image, &self.host.setup().cluster, &topic.name);
             for (number, state) in &topic.partitions {
-                let min_isr = effective_min_isr(state, configured);
+                let min_isr = effective_min_isr(state, configured, self.partitions.has_unlimited_min_isr);
                 self.update_partition(PartitionId::new(topic.id, *number), |partition| {
                     let has_changed = partition.min_isr != min_isr;
                     partition.min_isr = min_isr;

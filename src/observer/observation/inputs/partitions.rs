@@ -92,7 +92,7 @@ impl Observer {
         if let Some(broker) = deposed
             && self.partitions.get(id).is_some_and(|partition| !partition.name.is_internal())
         {
-            self.brokers.record_leader_change(broker, at_ms);
+            self.brokers.record_leader_change(broker, self.timeline.events().since_ms, at_ms);
         }
     }
 

@@ -71,8 +71,10 @@ impl ObservedPartitions {
         let from = (PartitionSeverity::Stalled, false, PartitionName::new("", i32::MIN));
         let wants_internal = count.user == 0;
         let names = self.tally.attention.range(from..).filter(|(_, is_internal, _)| *is_internal == wants_internal);
-        names
-            .filter_map(|(.., name)| self.by_name(&name.topic, name.partition))
-            .find(|partition| partition.counted.below_min_isr.is_some())
+        let unhealthy = names.filter_map(|(.., name)| self.by_name(&name.topic, name.partition));
+
+        // Before Kafka 3.7, a partition can refuse writes although all its replicas are in sync.
+        let others = self.iter().filter(|partition| partition.name.is_internal() == wants_internal);
+        unhealthy.chain(others).find(|partition| partition.counted.below_min_isr.is_some())
     }
 }

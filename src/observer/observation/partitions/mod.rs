@@ -23,7 +23,7 @@ pub(super) use detail_view::PartitionDetailReader;
 use super::diagnosis::BrokerIoAnomalyDetector;
 use super::shared_map::CowMap;
 use kafkarium_command::PartitionArg;
-use kafkarium_engine::observe::{ReplicaRole, ReplicaStateReport};
+use kafkarium_engine::observe::ReplicaStateReport;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_view::ledger::RecordsByPartition;
 use kafkarium_view::{
@@ -288,6 +288,9 @@ pub(crate) struct ObservedPartitions {
     /// How often an attached cluster is asked for offsets; 0 if every report has new ones.
     #[serde(skip)]
     poll_period_ms: u64,
+    /// Whether `min.insync.replicas` also counts where it exceeds the number of replicas.
+    #[serde(skip)]
+    pub(super) has_unlimited_min_isr: bool,
     /// How many rows were built or compared for views. A test compares it with the size of the window.
     #[serde(skip)]
     pub(super) rows_touched: usize,
@@ -327,7 +330,11 @@ impl ObservedPartitions {
     }
 
     pub(super) fn health_counts(&self) -> PartitionHealthCounts {
-        self.tally.totals
+        let totals = self.tally.totals;
+        PartitionHealthCounts {
+            under_replicated_and_worse: self.tally.under_replicated - totals.missing_copy,
+            ..totals
+        }
     }
 
     /// The share of internal topics in the counts.
@@ -338,6 +345,8 @@ impl ObservedPartitions {
             counts.totals.partitions += 1;
             counts.totals.records_in_per_s += counted.records_per_s;
             *severity_count(&mut counts.totals, counted.severity) += 1;
+            let is_worse = counted.severity < PartitionSeverity::MissingCopy;
+            counts.totals.under_replicated_and_worse += u32::from(counted.is_under_replicated && is_worse);
 
             for replica in &counted.replicas {
                 let share = counts.brokers.entry(replica.broker).or_default();
@@ -438,7 +447,7 @@ impl ObservedPartitions {
         let map = self.map.clone();
         let names = Arc::clone(&self.names);
         let tally = self.tally.clone();
-        ObservedPartitions { map, names, tally, rates: BTreeMap::new(), poll_period_ms: 0, rows_touched: 0 }
+        ObservedPartitions { map, names, tally, ..ObservedPartitions::default() }
     }
 
     /// Changes a partition, and updates all counts and orders. `None`: there is no such partition, or nothing changes.
@@ -657,10 +666,7 @@ impl ObservedPartitions {
             let Some(leader) = partition.counted.leader.filter(|_| is_out_of_sync) else { return false };
 
             // A leader may not have learned of its election yet. An attached cluster does not report roles.
-            let has_taken_over = partition
-                .replica_report(leader)
-                .is_some_and(|report| report.role == ReplicaRole::Leader && report.leader_epoch >= state.leader_epoch);
-            (is_attached || has_taken_over) && !io.is_link_silent(leader, broker)
+            (is_attached || partition.has_taken_over(leader)) && !io.is_link_silent(leader, broker)
         })
     }
 

@@ -409,6 +409,14 @@ impl ObservedPartition {
         self.state.reachable_leader(|broker| is_up(liveness, broker))
     }
 
+    /// Whether a broker has reported that it acts as the leader of the newest epoch. It learns of its election after the controller.
+    pub(crate) fn has_taken_over(&self, leader: BrokerId) -> bool {
+        let report = self.replica_report(leader);
+        report.is_some_and(|report| {
+            report.role == observe::ReplicaRole::Leader && report.leader_epoch >= self.state.leader_epoch
+        })
+    }
+
     /// The log end offset that replicas are compared with: the leader's, or the highest.
     fn reference_log_end(&self) -> Option<i64> {
         let of_leader = self.state.leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_end);
@@ -503,7 +511,7 @@ impl ObservedPartition {
     }
 
     fn is_below_min_isr(&self) -> bool {
-        self.state.isr.len() < self.state.replicas.len().min(self.min_isr as usize)
+        self.state.isr.len() < self.min_isr as usize
     }
 
     /// The offsets between the high watermark and the log end in the last report of a replica.
@@ -636,6 +644,10 @@ impl ObservedPartition {
         };
 
         let log_start = leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_start);
+
+        // Beside a leader, the last high watermark of its predecessor would pass for the present one.
+        let high_watermark = self.high_watermark.filter(|_| leader.is_none_or(|leader| self.has_taken_over(leader)));
+
         PartitionRow {
             name: self.name.clone(),
             folded: CollapsedPartitions::default(),
@@ -652,8 +664,8 @@ impl ObservedPartition {
             log_start: log_start
                 .or_else(|| self.replica_reports.iter().map(|report| report.log_start).min())
                 .unwrap_or(0),
-            high_watermark: self.high_watermark,
-            records_per_s: leader.and(self.high_watermark).map(|_| self.watermark_per_s),
+            high_watermark,
+            records_per_s: leader.and(high_watermark).map(|_| self.watermark_per_s),
             stalled_since_ms: self.stalled_since_ms.filter(|_| severity == PartitionSeverity::Stalled),
             reason: self.stall_reason(liveness),
         }

@@ -53,7 +53,11 @@ fn draw_corner(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &
     let mut lines = vec![(pluralize(totals.partitions.into(), "partition"), dim)];
     for severity in [PartitionSeverity::NoLeader, PartitionSeverity::Stalled, PartitionSeverity::MissingCopy] {
         let mark = mark::partition_health_indicator(severity);
-        let text = match view.partition_count(severity) {
+        let count = match severity {
+            PartitionSeverity::MissingCopy if view.totals.missing_copy > 0 => view.under_replicated_count(),
+            severity => view.partition_count(severity),
+        };
+        let text = match count {
             PartitionCount { user: 0, internal: 0 } => continue,
             // They are not among the partitions of the first line.
             PartitionCount { user: 0, internal } => {

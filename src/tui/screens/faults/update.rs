@@ -171,7 +171,7 @@ fn open_link_menu(model: &mut Model) -> Vec<Cmd> {
 fn open_broker_menu(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     let id = card.id;
-    let mut items = changes::broker_menu_items(&card);
+    let mut items = changes::broker_menu_items(&model.view, &card);
     if !card.state.is_dead() {
         items.extend([
             changes::new_menu_item('W', "slow disk", "each write +200 ms", format!("disk slow {id} 200ms")),

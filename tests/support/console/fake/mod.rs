@@ -380,6 +380,8 @@ impl FakeCluster {
         let clicks = worst(("clicks", 1), PartitionSeverity::NoLeader, 2_400, 2);
         let payments = worst(("payments", 2), PartitionSeverity::Stalled, 3_100, 5);
         let death = |ago: u64, elected, fence_at_ms| OutageSummary {
+            earliest_ms: None,
+            took_at_least_ms: None,
             broker: BrokerId(2),
             at_ms: NOW_MS - ago,
             state: BrokerState::Killed,

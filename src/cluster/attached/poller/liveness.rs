@@ -1,0 +1,168 @@
+//! Derives from the results of requests which brokers answer, and which of them reach the controller.
+//!
+//! Invariant: a broker that holds a forwarded request is not silent. That request only says something about the controller.
+
+use super::poll_kind::AttachedClusterPollKind;
+use super::{BrokerPollFailure, ClusterPoller, InFlightClusterPoll};
+use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, DestinationBroker};
+use kafkarium_net::address::BrokerAddress;
+use kafkarium_protocol::ids::BrokerId;
+
+/// The bounds of the timeout after which a broker counts as unresponsive, in milliseconds.
+const TIMEOUT_MS: (u64, u64) = (1_500, 15_000);
+/// The timeout is this multiple of the slowest recent response time.
+const TIMEOUT_FACTOR: u64 = 4;
+/// The response time that is assumed before any is measured, in milliseconds.
+pub(super) const INITIAL_RESPONSE_TIME_MS: u64 = TIMEOUT_MS.1 / TIMEOUT_FACTOR;
+/// The least timeout of a request that is likely to get no response, in milliseconds.
+const SHORT_TIMEOUT_MS_MIN: u64 = 3_000;
+
+impl ClusterPoller {
+    /// The brokers whose last request has succeeded.
+    pub(super) fn healthy_brokers(&self) -> Vec<BrokerId> {
+        self.responding.keys().copied().filter(|broker| !self.suspect.contains(broker)).collect()
+    }
+
+    /// The timeout of a request, in milliseconds. A health check waits for the controller and for brokers that the metadata omits,
+    /// so their timeout depends only on measured times.
+    pub(super) fn request_timeout_ms(&self, to: DestinationBroker) -> u64 {
+        let usual_ms = (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS.0, TIMEOUT_MS.1);
+        let short_ms = (self.slowest_measured_ms * TIMEOUT_FACTOR).clamp(SHORT_TIMEOUT_MS_MIN, TIMEOUT_MS.1);
+        match to {
+            DestinationBroker::Coordinator(_) => short_ms,
+            DestinationBroker::Broker(broker) if !self.remote.is_listed(broker) => short_ms.min(usual_ms),
+            _ => usual_ms,
+        }
+    }
+
+    /// Notes the time of a response, and that its broker is alive. Any response shows that, even a refusal.
+    pub(super) fn on_request_success(&mut self, now_ms: u64, pending: &InFlightClusterPoll) {
+        // The time of a forwarded request includes the election of a controller.
+        if matches!(pending.to, DestinationBroker::Coordinator(_)) {
+            return;
+        }
+
+        // A slow response counts less with time.
+        let response_time_ms = now_ms.saturating_sub(pending.at_ms);
+        self.slowest_ms = response_time_ms.max(self.slowest_ms * 15 / 16);
+        self.slowest_measured_ms = response_time_ms.max(self.slowest_measured_ms * 15 / 16);
+
+        let Some(broker) = pending.broker() else { return };
+        let was_suspect = self.suspect.remove(&broker);
+        let is_new = self.responding.insert(broker, now_ms).is_none();
+        let was_silent = self.unresponsive.remove(&broker).is_some();
+        if is_new || was_silent {
+            self.remote.updated_brokers.insert(broker);
+        }
+
+        if was_silent {
+            self.poll_faster_temporarily(now_ms);
+            self.remote.returning_brokers.insert(broker);
+
+            // Metadata in flight is too old, and a request to the bootstrap servers may wait for its timeout.
+            self.in_flight
+                .retain(|_, poll| poll.kind != AttachedClusterPollKind::Metadata && poll.to != DestinationBroker::Any);
+            self.last_sent_ms.remove(&AttachedClusterPollKind::LogDirs(broker));
+        }
+        if was_silent || was_suspect {
+            self.poll_leaders_now();
+        }
+    }
+
+    pub(super) fn on_request_failure(&mut self, now_ms: u64, pending: &InFlightClusterPoll, error: ClientRequestError) {
+        // The broker has responded nevertheless.
+        match (error.kind, pending.kind) {
+            (ClientRequestErrorKind::UnsupportedApi, _)
+            | (ClientRequestErrorKind::UnsupportedField, AttachedClusterPollKind::FencedBrokers) => {
+                return self.mark_unsupported(pending.kind, error.message);
+            }
+            (ClientRequestErrorKind::UnsupportedField, AttachedClusterPollKind::CommittedOffsets(_)) => {
+                self.one_group_at_a_time = true;
+                return;
+            }
+            _ => {}
+        }
+
+        let has_timed_out = now_ms >= pending.at_ms + pending.timeout_ms;
+        let error = ClientRequestError::new(error.kind, short_failure_reason(&error.message));
+        match (pending.kind, pending.broker()) {
+            // The timeout of an earlier request on the connection ends this one too.
+            (AttachedClusterPollKind::Quorum(broker), _) if now_ms >= pending.at_ms + pending.timeout_ms / 2 => {
+                self.on_controller_failure(pending.at_ms, broker);
+            }
+            (_, Some(broker)) => self.on_broker_failure(now_ms, broker, pending.kind, error),
+            (_, None) if pending.to == DestinationBroker::Any => self.bootstrap_error = Some(error),
+            _ => {}
+        }
+
+        // Either the broker is gone, or the connection has become slower.
+        if has_timed_out && !matches!(pending.to, DestinationBroker::Coordinator(_)) {
+            self.slowest_ms = self.slowest_ms.saturating_mul(2).min(TIMEOUT_MS.1);
+        }
+    }
+
+    /// A broker is suspect after one failure, and unresponsive if a probe fails too.
+    fn on_broker_failure(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        kind: AttachedClusterPollKind,
+        error: ClientRequestError,
+    ) {
+        if let Some(failure) = self.unresponsive.get_mut(&broker) {
+            failure.error = error;
+            return;
+        }
+
+        self.poll_faster_temporarily(now_ms);
+        self.sources.forget(broker);
+        self.choose_metadata_source();
+
+        // One failure is enough for a broker that has never answered, and that the controller has fenced.
+        let was_suspect = !self.suspect.insert(broker);
+        let is_fenced = !self.remote.is_listed(broker) && !self.responding.contains_key(&broker);
+        if !(is_fenced || was_suspect && matches!(kind, AttachedClusterPollKind::Probe(_))) {
+            return;
+        }
+
+        self.suspect.remove(&broker);
+        let last_response_ms = self.responding.remove(&broker);
+        self.unresponsive.insert(broker, BrokerPollFailure { error, since_ms: now_ms, last_response_ms });
+
+        self.remote.is_quorum_outdated |= last_response_ms.is_some() && self.responding.is_empty();
+        self.remote.forget_stalls(broker);
+        self.remote.stale_leaderships.remove(&broker);
+        self.poll_leaders_now();
+    }
+
+    /// A broker has not passed a request from `sent_ms` on to a controller.
+    pub(super) fn on_controller_failure(&mut self, sent_ms: u64, broker: BrokerId) {
+        let healthy = self.healthy_brokers();
+        if self.sources.on_controller_failure(sent_ms, broker, &healthy) && !healthy.is_empty() {
+            self.deferred_quorum = None;
+            self.remote.on_controller_unreachable();
+        }
+        self.choose_metadata_source();
+    }
+
+    /// Chooses the broker whose metadata counts, and requests that of a new one at once.
+    pub(super) fn choose_metadata_source(&mut self) {
+        if self.sources.choose_source() {
+            self.last_sent_ms.remove(&AttachedClusterPollKind::Metadata);
+        }
+    }
+}
+
+/// A failure without the address before it and the system's number for it: `connection refused`.
+fn short_failure_reason(reason: &str) -> String {
+    let is_address = |text: &str| text.contains(':') && text.parse::<BrokerAddress>().is_ok();
+    let after_address = reason.split_once(": ").filter(|(address, _)| is_address(address)).map(|(_, message)| message);
+    let message = after_address.unwrap_or(reason);
+    let message = message.split(" (os error").next().unwrap_or(message);
+    let mut letters = message.chars();
+    match (letters.next(), letters.clone().next()) {
+        // No abbreviation.
+        (Some(first), Some(second)) if second.is_lowercase() => first.to_lowercase().chain(letters).collect(),
+        _ => message.to_owned(),
+    }
+}
