@@ -4,8 +4,10 @@ use super::buffered_output::BackgroundOutputWriter;
 use super::exit::{CliError, CliResult};
 use super::input::BomDecodingReader;
 use clap::Args;
+use clap::builder::TypedValueParser;
 use kafkarium_player::fill_in_outputs;
 use kafkarium_text::escape;
+use kafkarium_tui::terminal::formats::{self, AsciicastVersion};
 use kafkarium_tui::terminal::run::ConsoleOptions;
 use kafkarium_tui::terminal::{scores, session};
 use kafkarium_tui::theme::ThemeName;
@@ -34,9 +36,12 @@ pub(crate) struct ConsoleArgs {
     /// Print lines instead of screens, for screen readers, logs and pipes; the default without a terminal
     #[arg(long)]
     plain: bool,
-    /// Record the screen as an asciicast (version 3), with a marker at each command; `play` also writes an animated FILE.svg
-    #[arg(long, value_name = "FILE")]
+    /// Record the screen: FILE.svg is an animated picture, and FILE.cast an asciicast with a marker at each command
+    #[arg(long, value_name = "FILE", value_parser = clap::builder::PathBufValueParser::new().try_map(check_recording_path))]
     pub record: Option<PathBuf>,
+    /// The version of asciicasts: 3, or 2 for asciinema 2 and svg-term [default: 3]
+    #[arg(long, value_name = "VERSION", value_parser = parse_asciicast_version)]
+    asciicast_version: Option<AsciicastVersion>,
 }
 
 impl ConsoleArgs {
@@ -48,6 +53,7 @@ impl ConsoleArgs {
             mouse: !self.no_mouse,
             reduced_motion: self.reduced_motion,
             record: self.record.clone(),
+            asciicast_version: self.asciicast_version.unwrap_or_default(),
             lessons_file: scores::file_path(),
             replay: fill_in_outputs,
             ..ConsoleOptions::default()
@@ -71,7 +77,7 @@ impl ConsoleArgs {
         is_paused: bool,
     ) -> CliResult {
         let out = BufWriter::new(BackgroundOutputWriter::spawn(escape::sanitized_stdout(), Arc::clone(shutdown))?);
-        let record = self.record.as_deref();
+        let record = (self.record.as_deref(), self.asciicast_version.unwrap_or_default());
         // After any input, its end also ends the session.
         let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
         let is_interactive = std::io::stdin().is_terminal();
@@ -99,4 +105,16 @@ fn parse_theme(name: &str) -> Result<ThemeName, String> {
         let names: Vec<&str> = ThemeName::ALL.iter().map(|theme| theme.name()).collect();
         format!("there are {}", names.join(", "))
     })
+}
+
+fn check_recording_path(path: PathBuf) -> std::io::Result<PathBuf> {
+    formats::check_recording_name(&path).map(|()| path)
+}
+
+fn parse_asciicast_version(text: &str) -> Result<AsciicastVersion, &'static str> {
+    match text {
+        "2" => Ok(AsciicastVersion::V2),
+        "3" => Ok(AsciicastVersion::V3),
+        _ => Err("the versions are 2 and 3"),
+    }
 }

@@ -275,7 +275,8 @@ fn spans_html(spans: &[LessonTextSpan]) -> String {
     let span_html = |span: &LessonTextSpan| match span {
         LessonTextSpan::Plain(_) | LessonTextSpan::CellBreak => escape_xml(span.text()),
         LessonTextSpan::Strong(text) => format!("<b>{}</b>", escape_xml(text)),
-        LessonTextSpan::Code(text) | LessonTextSpan::Claim(_, text) => format!("<code>{}</code>", escape_xml(text)),
+        LessonTextSpan::Code(text) => format!("<code>{}</code>", escape_xml(text)),
+        LessonTextSpan::Claim(_, text) => escape_xml(text),
         LessonTextSpan::LineBreak => "<br>".to_owned(),
     };
     spans.iter().map(span_html).collect()

@@ -39,9 +39,10 @@ pub(crate) fn with_seed(lesson: Lesson, seed: Option<u64>) -> Result<Lesson, Cli
             kafkarium_lessons::reseed_incident(&lesson, seed.unwrap_or_else(new_incident_seed)).map_err(CliError::usage)
         }
         (None, None) => Ok(lesson),
-        (None, Some(_)) => {
-            Err(CliError::usage(format!("{} is a lesson: only an incident takes another seed", lesson.name)))
-        }
+        (None, Some(seed)) => Err(CliError::usage(format!(
+            "{} is a lesson: write `seed: {seed}` in its header, or test that seed with --check",
+            lesson.name
+        ))),
     }
 }
 

@@ -34,6 +34,7 @@ use kafkarium_sim::run::timeline::SimTimeline;
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_text::FileSizeLimit;
 use kafkarium_tui::plain::lesson;
+use kafkarium_tui::terminal::formats;
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, ShownLessonPart};
 use std::io::{self, IsTerminal};
@@ -51,16 +52,16 @@ pub(crate) struct PlayLessonArgs {
     #[arg(value_name = "LESSON", required_unless_present_any = ["check", "course"])]
     lessons: Vec<String>,
     /// Test the lesson: play it without pauses, and check every claim in it
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["record", "asciicast_version"])]
     check: bool,
-    /// The seed of an incident, which varies its brokers and names [default: a new one; with --check 1]
-    #[arg(long, value_name = "N")]
+    /// The seed of an incident, which varies its brokers and names; with --check also of a lesson [default: a new one; with --check the lesson's, or 1]
+    #[arg(long, value_name = "N", conflicts_with_all = ["update", "course"])]
     seed: Option<u64>,
-    /// With --check, test each incident with this many seeds
+    /// With --check, test each named lesson, and each incident, with this many seeds in a row
     #[arg(long, value_name = "N", default_value_t = 1, requires = "check", value_parser = clap::value_parser!(u16).range(1..))]
     seeds: u16,
     /// Write the cluster's output into the file, after `----`
-    #[arg(long, conflicts_with_all = ["check", "live"])]
+    #[arg(long, conflicts_with_all = ["check", "live", "record", "asciicast_version"])]
     update: bool,
     /// Play on real brokers instead of a simulated cluster; with --check only lessons with `live: true`
     #[arg(long)]
@@ -79,6 +80,9 @@ pub(crate) struct PlayLessonArgs {
     /// Show the lesson to a class: large letters, and only the presenter's keys
     #[arg(long, conflicts_with_all = ["check", "update"])]
     present: bool,
+    /// Show only the picture, with the lesson's sentence as its caption: for --record and --screenshots
+    #[arg(long, conflicts_with_all = ["check", "update", "sandbox"])]
+    picture: bool,
     /// Present the lessons of a course, one after the other
     #[arg(long, value_name = "LENGTH", conflicts_with_all = ["lessons", "check", "update", "live"])]
     #[arg(value_parser = clap::builder::PossibleValuesParser::new(COURSES.each_ref().map(|course| course.name)))]
@@ -86,11 +90,11 @@ pub(crate) struct PlayLessonArgs {
     /// Play without a terminal, and write the file of each `screenshot` line into this folder
     #[arg(long, value_name = "DIR", conflicts_with_all = ["check", "update", "live"])]
     screenshots: Option<PathBuf>,
-    /// The size of screenshots, and of a recording that is an SVG or has no terminal
-    #[arg(long, value_name = "COLUMNSxROWS", default_value = "132x32", value_parser = play_recorder::parse_size)]
-    size: (u16, u16),
+    /// The size of screenshots and recordings; the lesson then plays without a terminal [default: 132x32]
+    #[arg(long, value_name = "COLUMNSxROWS", value_parser = play_recorder::parse_size, conflicts_with_all = ["check", "update", "live"])]
+    size: Option<(u16, u16)>,
     /// Let the reader change the lesson's cluster at every pause; the lesson then continues from its own state
-    #[arg(long, conflicts_with_all = ["check", "update"])]
+    #[arg(long, conflicts_with_all = ["check", "update", "live", "screenshots"])]
     sandbox: bool,
     #[command(flatten)]
     http: HttpArgs,
@@ -110,6 +114,8 @@ impl PlayLessonArgs {
             .map(|name| find_lesson(name))
             .collect::<Result<Vec<Lesson>, CliError>>()?;
         self.validate_http()?;
+        self.validate_options(&lessons)?;
+
         if self.check {
             // An incident takes half a minute on real brokers, so it is checked there only if it is named.
             let all =
@@ -122,6 +128,7 @@ impl PlayLessonArgs {
             let console = || (!self.console.is_line_mode()).then(|| self.console_options());
             return lessons.into_iter().try_for_each(|lesson| cluster.play(lesson, console()));
         }
+        lessons = lessons.into_iter().map(|lesson| incident::with_seed(lesson, self.seed)).collect::<Result<_, _>>()?;
         if !self.update && self.record_without_terminal(&lessons)? && !self.console.is_line_mode() {
             return Ok(());
         }
@@ -130,7 +137,6 @@ impl PlayLessonArgs {
             lessons.truncate(1);
         }
         for lesson in lessons {
-            let lesson = incident::with_seed(lesson, self.seed)?;
             if lesson.incident.is_some() && (self.update || self.live || self.http.is_enabled()) {
                 let reason = "an incident takes none of --update, --live and --http: `kafkarium up --incident NAME` runs it on real brokers";
                 return Err(CliError::usage(reason));
@@ -164,6 +170,7 @@ impl PlayLessonArgs {
         ConsoleOptions {
             starts_in_lesson: true,
             is_presenting,
+            is_picture_only: self.picture,
             course: self.course_lessons(),
             ..self.console.options()
         }
@@ -171,7 +178,6 @@ impl PlayLessonArgs {
 
     /// Writes screenshots, and a recording that no terminal can make. Returns whether the options have requested either.
     fn record_without_terminal(&self, lessons: &[Lesson]) -> Result<bool, CliError> {
-        let needs_recorder = |path: &Path| self.console.is_line_mode() || play_recorder::is_svg(path);
         let has_screenshots = lessons
             .iter()
             .flat_map(Lesson::command_lines)
@@ -185,21 +191,63 @@ impl PlayLessonArgs {
             }
             _ => {}
         }
-        if self.screenshots.is_none() && !self.console.record.as_deref().is_some_and(needs_recorder) {
+        if !self.needs_recorder(lessons) {
             return Ok(false);
         }
-        if self.live || lessons.iter().any(|lesson| lesson.incident.is_some()) {
-            output::print_notice(
-                "kafkarium: with --live or an incident, --record needs a terminal and writes an asciicast",
-            );
-            return Ok(false);
-        }
+
         let recorder = LessonRecorder {
             console: self.console_options(),
-            size: self.size,
+            size: self.size.unwrap_or(play_recorder::DEFAULT_SIZE),
             screenshot_folder: self.screenshots.as_deref(),
         };
         recorder.record(lessons).map(|()| true)
+    }
+
+    /// Whether the recorder plays the lessons, in place of a user at a terminal. It can do that only in the simulator.
+    fn needs_recorder(&self, lessons: &[Lesson]) -> bool {
+        let is_simulated = !self.live && !self.attached && lessons.iter().all(|lesson| lesson.incident.is_none());
+        let is_unattended =
+            |path: &Path| self.console.is_line_mode() || formats::is_svg(path) || self.picture || self.size.is_some();
+        is_simulated && (self.screenshots.is_some() || self.console.record.as_deref().is_some_and(is_unattended))
+    }
+
+    /// Refuses the options that would have no effect on these lessons.
+    fn validate_options(&self, lessons: &[Lesson]) -> CliResult {
+        let has_recorder = self.needs_recorder(lessons);
+        let has_console = !has_recorder && !self.console.is_line_mode();
+        let has_incident = lessons.iter().any(|lesson| lesson.incident.is_some());
+        let varies_seed = self.seed.is_some() || self.seeds > 1;
+
+        let refusals = [
+            (self.screenshots.is_some() && has_incident, "--screenshots does not apply to an incident"),
+            (self.picture && has_incident, "--picture does not apply to an incident"),
+            (
+                self.sandbox && has_recorder,
+                "--sandbox needs a reader at the console, and this recording plays without one",
+            ),
+            (
+                self.size.is_some() && !has_recorder,
+                "--size applies to --screenshots and to --record of a simulated lesson",
+            ),
+            (self.picture && !has_recorder && !has_console, "--picture needs --record, --screenshots or a terminal"),
+            (
+                self.console.record.is_some() && !has_recorder && !has_console,
+                "--record needs a terminal with --live, --attached or an incident",
+            ),
+            (
+                varies_seed && self.live && lessons.iter().any(|lesson| lesson.incident.is_none()),
+                "with --live, a seed varies only incidents: real brokers have none",
+            ),
+            (
+                varies_seed && lessons.iter().any(|lesson| lesson.plan.is_some()),
+                "a lesson that repeats a run of `kafkarium sim` takes no other seed",
+            ),
+            (
+                self.cluster.explicit_servers().is_some() && !self.attached,
+                "--bootstrap-server needs --attached: without it, a lesson has a cluster of its own",
+            ),
+        ];
+        refusals.into_iter().find(|(applies, _)| *applies).map_or(Ok(()), |(_, reason)| Err(CliError::usage(reason)))
     }
 
     /// Checks that `--http` has a cluster to serve.
@@ -278,6 +326,30 @@ impl PlayLessonArgs {
             .map(|()| true)
     }
 
+    /// Tests a lesson with each seed, and prints with which ones it fails.
+    fn check_with_seeds(&self, lesson: &Lesson) -> Result<bool, CliError> {
+        let first = self.seed.unwrap_or(lesson.seed);
+        let started_at = Instant::now();
+
+        let mut failures = Vec::new();
+        for seed in (0..self.seeds).map(|offset| first.wrapping_add(offset.into())) {
+            let varied = Arc::new(Lesson { seed, ..lesson.clone() });
+            let mut host = timeline_with_progress(&varied);
+            let mismatch = play_to_end(&mut LessonPlayer::new(varied), &mut host, |_| Ok(()))?;
+            failures.extend(mismatch.map(|mismatch| (seed.to_string(), mismatch)));
+        }
+
+        let seeds = format_counted_noun(self.seeds, "seed");
+        let text = match failures.first() {
+            None => format!("ok  {:<28} {seeds} in {:.2} s", lesson.name, started_at.elapsed().as_secs_f64()),
+            Some((_, mismatch)) => {
+                let failed: Vec<&str> = failures.iter().map(|(seed, _)| seed.as_str()).collect();
+                format!("NO  {} fails with {} of {seeds}: {}\n{mismatch}", lesson.name, failed.len(), failed.join(", "))
+            }
+        };
+        output::print_text(&text).map(|()| failures.is_empty())
+    }
+
     /// Checks whether every lesson holds.
     fn check_lessons(&self, lessons: Vec<Lesson>) -> CliResult {
         let started_at = Instant::now();
@@ -286,6 +358,10 @@ impl PlayLessonArgs {
         for lesson in lessons.into_iter().filter(|lesson| !self.live || lesson.is_live || lesson.incident.is_some()) {
             let holds = match lesson.incident {
                 Some(_) => self.check_incident(&lesson)?,
+                // The built-in lessons show the outputs of their own seeds.
+                None if !self.lessons.is_empty() && (self.seed.is_some() || self.seeds > 1) => {
+                    self.check_with_seeds(&lesson)?
+                }
                 None => check_lesson(lesson.clone(), &mut *self.start_cluster(&lesson)?.host)?,
             };
             match holds {
@@ -295,6 +371,9 @@ impl PlayLessonArgs {
         }
         let host = if self.live { "on real sockets" } else { "in the simulator" };
         let took = started_at.elapsed().as_secs_f64();
+        if self.lessons.is_empty() && (self.seed.is_some() || self.seeds > 1) {
+            output::print_notice("kafkarium: only the incidents had other seeds; name a lesson to vary its seed");
+        }
         output::print_text(&format!("lessons {host}: {passed} passed, {failed} failed, {took:.1} s"))?;
         if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }

@@ -12,13 +12,13 @@ use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Model;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
-use kafkarium_tui::screenshot::to_text;
+use kafkarium_tui::screens::learn;
 use kafkarium_tui::terminal::animation::Animation;
+use kafkarium_tui::terminal::formats::is_svg;
 use kafkarium_tui::terminal::run::ConsoleOptions;
 use kafkarium_tui::theme::{Theme, ThemeName};
-use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
+use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{LessonReaderAction, LessonState};
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,20 +26,18 @@ use std::time::Duration;
 /// The duration of a frame while time passes, in milliseconds.
 const FRAME_MS: u64 = 125;
 /// How long a page stays, in milliseconds, without the time to read it.
-const PAGE_MS: u64 = 2_500;
+const PAGE_MS: u64 = 1_500;
 /// The time to read a new word, in milliseconds.
 const WORD_MS: u64 = 250;
+
+/// The default size, in columns and rows.
+pub(super) const DEFAULT_SIZE: (u16, u16) = (132, 32);
 
 /// Parses `COLUMNSxROWS`.
 pub(super) fn parse_size(text: &str) -> Result<(u16, u16), String> {
     let size = text.split_once('x').and_then(|(columns, rows)| columns.parse().ok().zip(rows.parse().ok()));
     size.filter(|size| matches!(size, (60..=300, 16..=100)))
         .ok_or_else(|| "write a size from 60x16 to 300x100".to_owned())
-}
-
-/// Whether a recording with this name is an animated SVG.
-pub(super) fn is_svg(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("svg"))
 }
 
 /// Plays lessons into the file of `console.record`, and into screenshots.
@@ -59,7 +57,7 @@ impl LessonRecorder<'_> {
         let mut animation = if path.is_some_and(is_svg) {
             Animation::svg()
         } else {
-            Animation::asciicast(&lessons[0].title, self.size)
+            Animation::asciicast(&lessons[0].title, self.console.asciicast_version, self.size)
         };
         for lesson in lessons {
             sim_progress::while_running(&lesson.file, || self.play(lesson, &mut animation))?;
@@ -75,10 +73,11 @@ impl LessonRecorder<'_> {
         theme.reduced_motion = self.console.reduced_motion;
         let mut driver = ConsoleModelDriver::new(&sim, theme, self.size.0, self.size.1);
         driver.model.screen = Screen::Learn;
-        driver.model.is_presenting = self.console.is_presenting;
+        driver.model.is_unattended = true;
+        self.console.apply_presentation(&mut driver.model);
         // As the last lesson of a course, it stays open.
         driver.model.learn.course = vec![lesson.name.clone()];
-        let mut shown = String::new();
+        let mut read_prose = Vec::new();
         let mut shown_scene = None;
         loop {
             (0..2).for_each(|_| driver.refresh_view(&mut sim));
@@ -90,10 +89,10 @@ impl LessonRecorder<'_> {
                 animation.add_marker(&lesson.scenes[view.scene].title)?;
             }
             let frame = render_frame(&driver.model);
-            let earlier = std::mem::replace(&mut shown, to_text(&frame));
+
             match &view.state {
                 LessonState::Broken(reason) => return Err(CliError::failed(reason)),
-                LessonState::Running(line) => match screenshot_name(lesson, line) {
+                LessonState::Running(line) => match lesson.screenshot_name(line) {
                     Some(name) => {
                         self.write_screenshot(&driver.model, name)?;
                         sim.handle_lesson_action(&LessonReaderAction::Next);
@@ -104,7 +103,9 @@ impl LessonRecorder<'_> {
                     }
                 },
                 state => {
-                    animation.add_frame(&frame, &theme, PAGE_MS + WORD_MS * count_new_words(&earlier, &shown))?;
+                    let earlier = std::mem::replace(&mut read_prose, learn::visible_prose(&driver.model));
+                    animation.add_frame(&frame, &theme, PAGE_MS + WORD_MS * count_new_words(&earlier, &read_prose))?;
+
                     let scroll = driver.model.learn.scroll;
                     driver.dispatch_message(&mut sim, Msg::Key(KeyCode::PageDown.into()));
                     if *state == LessonState::Finished && driver.model.learn.scroll == scroll {
@@ -122,17 +123,10 @@ impl LessonRecorder<'_> {
     }
 }
 
-/// The file of a line, if that is a `screenshot`.
-fn screenshot_name<'a>(lesson: &'a Lesson, text: &str) -> Option<&'a str> {
-    lesson.command_lines().find_map(|line| match &line.action {
-        LessonScriptAction::Screenshot(name) if line.text == text => Some(name.as_str()),
-        _ => None,
-    })
-}
-
-fn count_new_words(earlier: &str, now: &str) -> u64 {
-    let known = BTreeSet::from_iter(earlier.split_whitespace());
-    now.split_whitespace().filter(|word| word.starts_with(char::is_alphabetic) && !known.contains(word)).count() as u64
+/// The words in the lines that the previous page did not have.
+fn count_new_words(earlier: &[String], lines: &[String]) -> u64 {
+    let new_lines = lines.iter().filter(|line| !earlier.contains(line));
+    new_lines.flat_map(|line| line.split_whitespace()).count() as u64
 }
 
 fn write_file(path: &Path, content: Vec<u8>) -> CliResult {

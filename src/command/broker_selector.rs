@@ -37,7 +37,7 @@ pub enum BrokerSelector {
     CoordinatorOf(String),
     /// `rack a`, `outside rack a`.
     Rack(RackBrokersArg),
-    /// `killed`: every broker that does not run, however it went down.
+    /// `killed` or `stopped`: every broker that does not run, however it went down.
     Killed,
 }
 
@@ -151,7 +151,7 @@ impl FromStr for BrokerSelector {
             [] => Err("the broker is missing: write 2, leader of orders-0, controller, rack a or killed".to_owned()),
             ["controller"] => Ok(BrokerSelector::Controller),
             ["controllers"] => Ok(BrokerSelector::Controllers),
-            ["killed"] => Ok(BrokerSelector::Killed),
+            ["killed" | "stopped"] => Ok(BrokerSelector::Killed),
             ["nodes"] => Ok(BrokerSelector::Nodes),
             ["follower", "of", partition] => {
                 Ok(BrokerSelector::ReplicasOf(ReplicaSelector::Follower, partition.parse()?))

@@ -25,9 +25,9 @@ pub enum ConsoleCommand {
         /// The file: .svg, .txt or .ans
         file: PathBuf,
     },
-    /// Record the screen as an asciicast
+    /// Record the screen as an asciicast or an animated SVG
     Record {
-        /// The file; `off` ends the recording
+        /// The file, .cast or .svg; `off` ends the recording
         file: PathBuf,
     },
     /// Save a recording of the cluster, for `kafkarium open`

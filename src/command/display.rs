@@ -372,6 +372,7 @@ fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
         acks,
         no_idempotence,
         retries,
+        max_in_flight,
     } = records;
     let acks: Option<&str> = match acks {
         Acks::All => None,
@@ -392,6 +393,7 @@ fn produce_command_line(produce: &ProduceRecordsCommandArgs) -> CommandLine {
         .optional_flag("--acks", acks)
         .flag_if("--no-idempotence", *no_idempotence)
         .optional_flag("--retries", *retries)
+        .optional_flag("--max-in-flight", *max_in_flight)
         .optional_flag("--open-transaction", open_transaction.as_ref())
         .optional_flag("--transaction-timeout", transaction_timeout.map(values::format_duration_arg))
         .optional_flag("--within", within.map(values::format_duration_arg))

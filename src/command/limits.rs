@@ -90,6 +90,8 @@ pub const COUNTER: Limit = limit(
         "spread --batch",
     ],
 );
+pub const IN_FLIGHT: Limit =
+    limit("the number of requests in flight", 1_000, Unit::Count, &["produce --max-in-flight"]);
 pub const PARTITIONS: Limit = limit(
     "the number of partitions",
     1_000_000,
@@ -125,7 +127,7 @@ pub const SIMULATED_TIME: Limit = limit("the simulated time of one command", DAY
 pub const SIMULATED_BYTES: Limit = limit("the data in a simulated cluster", 1 << 30, Unit::Bytes, &[]);
 
 /// All limits, in the order of the manual.
-pub const LIMITS: [Limit; 18] = [
+pub const LIMITS: [Limit; 19] = [
     RECORD_SIZE,
     RECORD_COUNT,
     RECORD_RATE,
@@ -135,6 +137,7 @@ pub const LIMITS: [Limit; 18] = [
     RECORDS_TO_READ,
     BYTE_RATE,
     COUNTER,
+    IN_FLIGHT,
     PARTITIONS,
     REPLICAS,
     DELAY,

@@ -58,7 +58,7 @@ pub const SECTIONS: &[ManualSection] = &[
 
 /// Each kind of condition, as an example, and what it compares.
 pub const CONDITIONS: &[(&str, &str)] = &[
-    ("leader orders-0 = 2", "the leader of a partition: a broker in any form of BROKER, or none"),
+    ("leader orders-0 = 2", "the leader of a partition: one broker, by its id or its role, or none"),
     ("isr orders-0 = 1,2,3", "the in-sync replicas, in any order"),
     ("elr orders-0 = 2", "the eligible leader replicas: not in sync, but with every committed record"),
     ("replicas orders-0 = 1,2,3", "the assigned replicas, the preferred leader first"),
@@ -69,6 +69,10 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("min-isr orders-0 >= 2", "the replicas that a write with `acks=all` needs; unknown on an attached cluster"),
     ("lag billing < 10", "the lag of a consumer group, over all partitions"),
     ("expired billing = 0", "the records that retention has deleted before the group committed them"),
+    (
+        "reprocessed billing > 0",
+        "the records that this program's own consumers of the group have processed again; real brokers count them after a `produce --rate`",
+    ),
     ("members billing = 2", "the members of a consumer group"),
     ("state billing = stable", "the state of a consumer group: stable, rebalancing or empty"),
     ("generation billing > 1", "the generation of a consumer group; its epoch with the consumer protocol"),
@@ -92,7 +96,7 @@ pub const CONDITIONS: &[(&str, &str)] = &[
     ("acked > 100", "acknowledged records of this program's own producers"),
     ("readable > 100", "those of them that consumers can read"),
     ("duplicated = 0", "those of them that can be read more than once"),
-    ("reordered = 0", "those of them that were read out of order"),
+    ("reordered = 0", "those of them that were read out of order, as after a retry with `produce --max-in-flight`"),
     ("lost = 0", "acknowledged records of all producers that are lost"),
     ("lost-acks-1 > 0", "lost records of this program's own producers with `acks=1`"),
     ("lost-acks-all = 0", "the same with `acks=all`"),

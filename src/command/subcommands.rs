@@ -555,7 +555,7 @@ pub struct ProduceRecordsCommandArgs {
     #[arg(long)]
     pub escapes: bool,
     /// Write in a transaction with this id and leave it open, as a hanging producer does
-    #[arg(long, value_name = "TRANSACTIONAL-ID", conflicts_with_all = ["acks", "rate", "no_idempotence", "retries"])]
+    #[arg(long, value_name = "TRANSACTIONAL-ID", conflicts_with_all = ["acks", "rate", "no_idempotence", "retries", "max_in_flight"])]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub open_transaction: Option<String>,
     /// The time after which the coordinator aborts the open transaction (transaction.timeout.ms) [default: 1m]
@@ -593,6 +593,7 @@ impl ProduceRecordsCommandArgs {
                 acks: draft.acks,
                 no_idempotence: false,
                 retries: None,
+                max_in_flight: None,
             },
             name: None,
             escapes,
@@ -644,6 +645,9 @@ pub struct ProduceRecordOptions {
     /// Give up a batch after this many retries [default: at its timeout]
     #[arg(long, value_name = "N", value_parser = limits::COUNTER.count_parser::<u32>(0))]
     pub retries: Option<u32>,
+    /// Without idempotence, send this many requests to a broker before the first response; a retry can then change the order [default: 1]
+    #[arg(long, value_name = "N", value_parser = limits::IN_FLIGHT.count_parser::<u32>(1))]
+    pub max_in_flight: Option<u32>,
 }
 
 /// Reads Kafka's `acks`: `all` (or `-1`), `1`, `0`.

@@ -532,6 +532,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
                     acks,
                     no_idempotence: rate.is_some(),
                     retries: rate.map(|_| 3),
+                    max_in_flight: rate.map(|_| 5),
                 },
                 name,
                 escapes: open_transaction.is_some(),

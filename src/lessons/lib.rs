@@ -8,6 +8,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod builtin;
+mod claims;
 pub mod course;
 mod from_history;
 mod glossary;

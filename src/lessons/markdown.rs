@@ -5,6 +5,7 @@
 //!
 //! Not here: commands (`parse`), and the meaning of a quote with a marker (`quotes`).
 
+use crate::claims::fit_claims;
 use kafkarium_base::spelling::edits_within;
 use kafkarium_command::ClusterPredicate;
 use kafkarium_view::lesson_model::{ColumnAlignment, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind};
@@ -120,7 +121,10 @@ impl MarkdownReader {
             },
             Event::InlineHtml(html) => self.push_html(&html)?,
             Event::Code(code) => self.push_span(match code.parse::<ClusterPredicate>() {
-                Ok(claim) => LessonTextSpan::Claim(claim, code.to_string()),
+                Ok(claim) => {
+                    let sentence = claim.to_sentence();
+                    LessonTextSpan::Claim(claim, sentence)
+                }
                 Err(_) => LessonTextSpan::Code(code.to_string()),
             }),
             // The lines after the first one of a choice are its explanation.
@@ -349,6 +353,7 @@ impl MarkdownReader {
             return Ok(());
         }
         self.read_marker(&mut paragraph).map_err(|reason| (paragraph.line, reason))?;
+        fit_claims(&mut paragraph.spans);
         match &mut self.marked_quote {
             Some(quote) => {
                 paragraph.containers.drain(..quote.depth);

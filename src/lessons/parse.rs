@@ -491,7 +491,7 @@ mod tests {
         let LessonSceneElement::Text(paragraph) = &lesson.scenes[0].parts[0] else { panic!("text") };
         assert_eq!((paragraph.line, paragraph.spans.len()), (8, 5));
         assert!(
-            matches!(&paragraph.spans[3], LessonTextSpan::Claim(ClusterPredicate::Leader { .. }, text) if text == "leader orders-0 = 1")
+            matches!(&paragraph.spans[3], LessonTextSpan::Claim(ClusterPredicate::Leader { .. }, text) if text == "broker 1 leads orders-0")
         );
         let lines: Vec<(usize, &str)> = lesson.command_lines().map(|line| (line.number, line.text.as_str())).collect();
         assert_eq!(lines[..2], [(12, "run 2s"), (13, "kill leader of orders-0")]);

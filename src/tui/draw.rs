@@ -58,7 +58,19 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     if let Some(lesson) =
         lesson.filter(|lesson| learn::presenter::is_presented(model, lesson) && model.overlays.is_empty())
     {
-        return learn::presenter::draw_presenter_mode(pen, model, view, lesson, frame.area);
+        // A cluster that takes no faults offers no keys for them.
+        let without_keys = model.is_picture_only.then(|| {
+            let mut view = view.clone();
+            view.host.can.faults = false;
+            view
+        });
+        return learn::presenter::draw_presenter_mode(
+            pen,
+            model,
+            without_keys.as_ref().unwrap_or(view),
+            lesson,
+            frame.area,
+        );
     }
 
     if !model.shows_only_lesson_picture() {

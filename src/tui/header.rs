@@ -25,8 +25,8 @@ struct ScreenTab {
     text: String,
 }
 
-fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
-    if view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
+fn clock_badge(model: &Model, view: &ClusterView) -> (String, ColorRole) {
+    if !model.is_unattended && view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
         return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), ColorRole::Lag);
     }
     if let (ViewTimeMode::Live { .. }, Some(attached)) = (view.clock, &view.host.attached) {
@@ -80,7 +80,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<Sc
     if frame.tabs == frame.header {
         let badges =
             [faults_badge(view, &model.theme, false), attached::access_mode_badge(view, &model.theme, frame)].concat();
-        let time = width(&format_header_time(view, frame)) + width(&clock_badge(view).0);
+        let time = width(&format_header_time(view, frame)) + width(&clock_badge(model, view).0);
         available = available.saturating_sub(time + styled_width(&badges) + 1);
     }
     let label = |screen: Screen| format!(" {} {} ", screen.tab_key(), screen.name());
@@ -140,7 +140,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         let brand = pen.draw_text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
         at = pen.draw_text(brand, y, 5, "rium ", theme.bold(ColorRole::Text));
     }
-    let (chip, role) = clock_badge(view);
+    let (chip, role) = clock_badge(model, view);
     let mut right = pen.draw_text_right(at, end, y, &format_header_time(view, frame), theme.bold(ColorRole::Text));
     right = pen.draw_text_right(at, right, y, &chip, theme.badge_style(role)).saturating_sub(1);
     let has_key = (frame.width >= WidthBreakpoint::Medium || frame.tabs != frame.header) && model.past.is_none();

@@ -90,6 +90,10 @@ pub struct Model {
     pub screenshots: (u64, u32),
     /// Whether an audience sees each key and its meaning.
     pub is_presenting: bool,
+    /// Whether presenter mode shows only the picture and its caption, without keys: `play --picture`.
+    pub is_picture_only: bool,
+    /// Whether a recorder turns the pages of the lesson, so that it waits for nobody.
+    pub is_unattended: bool,
     /// The key that is shown.
     pub pressed_key: Option<PressedKeyLabel>,
     /// When and where the mouse was pressed last, for the double click.

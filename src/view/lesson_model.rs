@@ -418,6 +418,20 @@ impl Lesson {
         self.command_lines().any(|line| matches!(line.action, LessonScriptAction::ExpectBroken(_)))
     }
 
+    /// The paragraphs of all scenes.
+    pub fn prose(&self) -> impl Iterator<Item = &Paragraph> {
+        let parts = self.scenes.iter().flat_map(|scene| &scene.parts);
+        parts.filter_map(|part| if let LessonSceneElement::Text(paragraph) = part { Some(paragraph) } else { None })
+    }
+
+    /// The file of the line with this text, if that is a `screenshot`.
+    pub fn screenshot_name(&self, text: &str) -> Option<&str> {
+        self.command_lines().find_map(|line| match &line.action {
+            LessonScriptAction::Screenshot(name) if line.text == text => Some(name.as_str()),
+            _ => None,
+        })
+    }
+
     /// Every command that changes its cluster, in order, without hidden commands.
     pub fn command_lines(&self) -> impl Iterator<Item = &LessonScriptLine> {
         self.command_blocks().flat_map(|block| &block.lines)

@@ -6,6 +6,7 @@
 use super::demo::DemoScope;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::Acks;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, DisplayRecord, ProduceOrStopCommand,
@@ -68,11 +69,16 @@ pub trait WorkloadLauncher {
     fn on_topic_deleted(&mut self, topic: &str);
 }
 
-/// Reports the records that `consume` prints to the audit, if there is one.
+/// Reports the records that `consume --group` prints to the ledger, as processed by that group.
 pub fn audit_printed_records(ledger: &mut Ledger, consume: &ConsumeOptions, records: &[DisplayRecord]) {
-    let (Some(audit), Some(group)) = (&mut ledger.audit, &consume.membership.group) else { return };
+    let Some(group) = &consume.membership.group else { return };
+
     for record in records {
-        audit.on_read(group, &TopicPartition::new(&consume.topic, record.partition), record.offset, true);
+        let partition = TopicPartition::new(&consume.topic, record.partition);
+        ledger.processed.on_processed(group, &partition, [(record.leader_epoch, record.offset)]);
+        if let Some(audit) = &mut ledger.audit {
+            audit.on_read(group, &partition, record.offset, true);
+        }
     }
 }
 
@@ -121,6 +127,12 @@ pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrSt
         ProduceOrStopCommand::Records(produce) => {
             if let Err(reason) = produce.check_limits() {
                 return Reply::failed(reason);
+            }
+            let is_idempotent = produce.records.acks == Acks::All && !produce.records.no_idempotence;
+            if is_idempotent && produce.records.max_in_flight > Some(1) {
+                return Reply::failed(
+                    "--max-in-flight needs --no-idempotence or --acks 1: our idempotent producer sends one request at a time",
+                );
             }
 
             let Some(rate) = produce.records.rate else { return clients.produce_once(produce) };

@@ -191,6 +191,10 @@ impl RateLimitedConsumer {
         }
         if limit > 0 {
             let records = self.consumer.take_records(limit);
+            for run in records.chunk_by(|one, next| one.partition == next.partition) {
+                let positions = run.iter().map(|read| (read.leader_epoch, read.record.offset));
+                ledger.processed.on_processed(&self.group, &run[0].partition, positions);
+            }
             if let Some(audit) = &mut ledger.audit {
                 records.iter().for_each(|read| audit.on_read(&self.group, &read.partition, read.record.offset, false));
             }

@@ -90,6 +90,10 @@ impl LoadProducer {
             acks: acks_number(source.acks()),
             is_idempotent: source.command().is_none_or(|produce| !produce.records.no_idempotence),
             retries: source.command().and_then(|produce| produce.records.retries),
+            max_in_flight: source
+                .command()
+                .and_then(|produce| produce.records.max_in_flight)
+                .map_or(1, |count| count as usize),
             delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
             metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
             creates_topics: !is_demo,

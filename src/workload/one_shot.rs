@@ -131,6 +131,7 @@ impl OneShotProducer {
             acks: acks_number(job.acks),
             is_idempotent: !job.template.records.no_idempotence,
             retries: job.template.records.retries,
+            max_in_flight: job.template.records.max_in_flight.map_or(1, |count| count as usize),
             delivery_timeout_ms: u64::try_from(super::COMMAND_TIMEOUT.as_millis()).expect("seconds"),
             ..ProducerOptions::default()
         };

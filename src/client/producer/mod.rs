@@ -1,11 +1,12 @@
-//! A producer. It is idempotent with `acks=all`, has one request in flight per broker, and repeats batches until they are acknowledged or have timed
+//! A producer. It is idempotent with `acks=all`, has by default one request in flight per broker, and repeats batches until they are acknowledged or have timed
 //! out. It reports the result of every record.
 //!
-//! Records of a partition keep their order: a batch is sent only after the previous one was acknowledged or has timed out. The result of a batch that
+//! By default, records of a partition keep their order: a batch is sent only after the previous one was acknowledged or has timed out. The result of a batch that
 //! has timed out is unknown, so an idempotent producer continues with its next epoch, in which the sequence numbers start at 0 (KIP-360,
 //! `TransactionManager.bumpIdempotentProducerEpoch`).
 
 mod out_of_order;
+mod pipelining;
 
 use crate::metadata::{ClientMetadataCache, TopicPartition, partition_for_key, to_topic_name};
 use crate::throttle::ThrottleDeadlines;
@@ -32,6 +33,8 @@ pub struct ProducerOptions {
     pub is_idempotent: bool,
     /// `retries`: how often a batch is sent again; `None`: until its delivery timeout.
     pub retries: Option<u32>,
+    /// `max.in.flight.requests.per.connection`. It counts only without idempotence, where a retry can then change the order of records.
+    pub max_in_flight: usize,
     /// The codec.
     pub compression: Compression,
     /// The largest batch before compression, in bytes (`batch.size`).
@@ -56,6 +59,7 @@ impl Default for ProducerOptions {
             acks: -1,
             is_idempotent: true,
             retries: None,
+            max_in_flight: 1,
             compression: Compression::None,
             batch_bytes_max: 256 * 1024,
             delivery_timeout_ms: 120_000,
@@ -160,6 +164,8 @@ struct PartitionSendQueue {
     open: VecDeque<(u64, ProducerRecord, u64)>,
     sealed: Option<SealedBatch>,
     in_flight: bool,
+    /// Further batches, if several requests can be in flight.
+    pipeline: pipelining::PipelinedBatches,
     not_before_ms: u64,
     /// The leader has refused the sealed batch as out of order.
     out_of_order: Option<out_of_order::SequenceErrorLeaderCheck>,
@@ -242,6 +248,7 @@ pub struct Producer {
     needs_leader_check: bool,
     /// The known brokers.
     brokers: Vec<BrokerId>,
+    /// The broker of each Produce request in flight.
     busy_brokers: Vec<BrokerId>,
     /// With `acks=0`, the brokers whose connection has closed. Their records wait, as in Kafka's producer.
     disconnected: BTreeSet<BrokerId>,
@@ -323,7 +330,9 @@ impl Producer {
     /// Records without a result.
     pub fn pending_count(&self) -> usize {
         let queued = |queue: &PartitionSendQueue| {
-            queue.open.len() + queue.sealed.as_ref().map_or(0, |sealed| sealed.records.len())
+            queue.open.len()
+                + queue.sealed.as_ref().map_or(0, |sealed| sealed.records.len())
+                + queue.pipeline.record_count()
         };
         self.unrouted.len() + self.queues.values().map(queued).sum::<usize>()
     }
@@ -397,6 +406,7 @@ impl Producer {
                 let error = queue.last_error.take();
                 sealed.records.iter().for_each(|number| give_up(*number, Some(partition), Some(&sealed), error));
                 is_sequence_open |= queue.producer == self.producer;
+                queue.select_oldest_retry();
             }
             while queue.open.front().is_some_and(|(_, _, deadline_ms)| now_ms >= *deadline_ms) {
                 let (number, _, _) = queue.open.pop_front().expect("just seen");
@@ -422,6 +432,10 @@ impl Producer {
 
     /// Sends batches that are ready: one request per broker, and one batch per partition.
     fn send_batches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
+        let max_in_flight = self.max_in_flight();
+        let has_room =
+            |leader: BrokerId| self.busy_brokers.iter().filter(|busy| **busy == leader).count() < max_in_flight;
+
         let mut ready: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
         for (partition, queue) in &mut self.queues {
             if queue.in_flight || (queue.sealed.is_none() && queue.open.is_empty()) {
@@ -437,9 +451,7 @@ impl Producer {
                 continue;
             }
             match leader.filter(|leader| !self.disconnected.contains(leader)) {
-                Some(leader) if !self.busy_brokers.contains(&leader) => {
-                    ready.entry(leader).or_default().push(partition.clone())
-                }
+                Some(leader) if has_room(leader) => ready.entry(leader).or_default().push(partition.clone()),
                 Some(_) => {}
                 None => self.needs_metadata = true,
             }
@@ -474,7 +486,11 @@ impl Producer {
             if expects_response {
                 self.busy_brokers.push(leader);
                 for partition in &partitions {
-                    self.queues.get_mut(partition).expect("a queue that has something").in_flight = true;
+                    let queue = self.queues.get_mut(partition).expect("a queue that has something");
+                    queue.in_flight = true;
+                    if max_in_flight > 1 {
+                        queue.detach_sent_batch(self.calls.last_id);
+                    }
                 }
             } else {
                 partitions.iter().for_each(|partition| self.complete_batch(partition, Ok(-1)));
@@ -734,7 +750,11 @@ impl Client for Producer {
                 _ => self.not_before_ms = now_ms + self.options.retry_backoff_ms,
             },
             (ProducerRequestKind::Produce(leader, partitions), result) => {
-                self.busy_brokers.retain(|busy| *busy != leader);
+                if let Some(index) = self.busy_brokers.iter().position(|busy| *busy == leader) {
+                    self.busy_brokers.swap_remove(index);
+                }
+                self.for_each_queue(&partitions, |queue| queue.restore_sent_batch(call));
+
                 match result {
                     ClientRequestResult::Response(response) => {
                         self.throttled.on_response(now_ms, leader, &response);
@@ -749,6 +769,7 @@ impl Client for Producer {
                         partitions.iter().for_each(|partition| self.schedule_retry(now_ms, partition, true));
                     }
                 }
+                self.for_each_queue(&partitions, PartitionSendQueue::select_oldest_retry);
             }
             (ProducerRequestKind::Metadata, ClientRequestResult::Failed(_)) => {
                 self.needs_metadata = true;

@@ -281,6 +281,12 @@ impl AttachedCluster {
     }
 
     fn wait_for_predicate(&self, predicate: &ClusterPredicate, within: Duration) -> Reply {
+        if let Some(reason) =
+            predicate.never_holds_reason(|selector| self.inner.lock_state().observer.resolve_brokers(selector))
+        {
+            return Reply::failed(reason);
+        }
+
         let mut last = String::new();
         let is_satisfied = self.inner.wait_until(within, |watch| {
             let PredicateResult { holds, observed } = predicate.evaluate_on(&watch.observer);

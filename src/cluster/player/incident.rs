@@ -200,8 +200,26 @@ impl IncidentPlayer {
             _ => None,
         }));
         let Some(mismatch) = mismatch else { return Ok(()) };
-        let commands = played().map(|line| line.text.as_str()).collect::<Vec<_>>().join("; ");
-        Err(UnmetRepairRequirement::of_block(check, format!("“{commands}” gives: {}", mismatch.actual), false))
+
+        // A learner reads a false condition in words, after the commands that led to it.
+        let condition = played().next_back().and_then(|line| match &line.action {
+            LessonScriptAction::Command(command) if !line.must_fail => match &**command {
+                Command::Expect { predicate } | Command::Wait { predicate, .. } => Some(predicate),
+                _ => None,
+            },
+            _ => None,
+        });
+        let mut commands: Vec<&str> = played().map(|line| line.text.as_str()).collect();
+        let observed = match condition {
+            Some(condition) => {
+                commands.pop();
+                let after =
+                    if commands.is_empty() { String::new() } else { format!("after “{}”, ", commands.join("; ")) };
+                format!("{after}it is not true that {}", condition.to_sentence())
+            }
+            None => format!("“{}” gives: {}", commands.join("; "), mismatch.actual),
+        };
+        Err(UnmetRepairRequirement::of_block(check, observed, false))
     }
 
     /// Tests the incident: its symptom shows, and its solution passes. On a simulated cluster the other solutions pass too,

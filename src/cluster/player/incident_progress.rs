@@ -218,7 +218,7 @@ impl IncidentProgress {
             texts.push(Paragraph::labelled(format!("Right: {}.", right.text), &right.explanation));
             texts.push(Paragraph::labelled(label, instruction));
         } else if let Some(evidence) = incident.evidence.as_ref().filter(|_| self.has_evidence) {
-            texts.push(labelled("Found it.".to_owned(), &evidence.text));
+            texts.push(labelled("You have found it:".to_owned(), &evidence.text));
         } else if hints_shown == 0 && self.feedback.is_none() {
             texts.push(Paragraph::labelled(
                 "Investigate first:",

@@ -286,7 +286,7 @@ impl LessonPlayer {
         host: &mut dyn LessonHost,
     ) -> Result<ShownLessonPart, LessonMismatch> {
         for span in &paragraph.spans {
-            let LessonTextSpan::Claim(claim, text) = span else { continue };
+            let LessonTextSpan::Claim(claim, _) = span else { continue };
             let mut result = host.check_predicate(claim);
             let end = host.elapsed() + host.output_match_timeout();
             while !result.holds && !host.is_deterministic() && host.elapsed() < end {
@@ -294,7 +294,7 @@ impl LessonPlayer {
                 result = host.check_predicate(claim);
             }
             if !result.holds {
-                return Err(self.build_mismatch(paragraph.line, text.clone(), result.observed, host));
+                return Err(self.build_mismatch(paragraph.line, claim.to_string(), result.observed, host));
             }
         }
         Ok(ShownLessonPart::Text(paragraph.clone()))

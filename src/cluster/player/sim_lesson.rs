@@ -16,12 +16,28 @@ use kafkarium_sim::run::SimPhase;
 use kafkarium_sim::run::timeline::{SimSavepoint, SimTimeline};
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
 use kafkarium_view::{LessonReaderAction, LessonState, LessonView};
+use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// A line runs at its own speed for this much virtual time, in milliseconds; after that, ever faster.
 const SPEEDUP_AFTER_MS: u64 = 2_500;
 /// The fastest that a line passes, in thousandths of real time.
 const SPEED_MAX_PERMILLE: u64 = 64_000;
+
+/// A command that would take less real time than this at the lesson's pace appears at once.
+const PLAYBACK_MIN: Duration = Duration::from_secs(1);
+/// The real time between two states of a command that is played back.
+const PLAYBACK_INTERVAL: Duration = Duration::from_millis(125);
+
+/// A command that has run, and that the reader now sees at the lesson's pace.
+#[derive(Debug, Clone)]
+struct CommandPlayback {
+    /// The states that are still to come. The last one is that at the command's end.
+    states: VecDeque<SimTimeline>,
+    /// The lesson after the command.
+    progress: LessonSession,
+}
 
 /// A point where the lesson waited for its reader.
 #[derive(Debug)]
@@ -36,8 +52,21 @@ enum LessonWait {
     Time(Instant),
     /// That something becomes true, at most until then.
     Predicate(Box<ClusterPredicate>, Instant),
+    /// That the reader has seen a command to its end.
+    Playback(Box<CommandPlayback>),
     /// That the caller has taken a screenshot, and continues.
     Screenshot,
+}
+
+impl LessonWait {
+    /// When it ends at the latest; `None` if time does not end it.
+    fn end(&self) -> Option<Instant> {
+        match self {
+            LessonWait::Time(end) | LessonWait::Predicate(_, end) => Some(*end),
+            LessonWait::Playback(playback) => playback.states.back().map(SimTimeline::now),
+            LessonWait::Screenshot => None,
+        }
+    }
 }
 
 /// An interactive lesson on a simulated cluster, with checkpoints that the reader can go back to.
@@ -135,9 +164,32 @@ impl SimLesson {
             self.pending = Some(LessonWait::Time(timeline.now()));
             return self.advance_to(timeline.now(), timeline);
         }
-        while let Some(LessonWait::Time(end) | LessonWait::Predicate(_, end)) = self.pending {
+        while let Some(end) = self.pending.as_ref().and_then(LessonWait::end) {
             self.advance_to(end, timeline);
         }
+    }
+
+    /// The virtual time that passes in a real time at the lesson's pace.
+    fn virtual_time_in(&self, real: Duration) -> Duration {
+        real * self.progress.pace_permille() / 1_000
+    }
+
+    /// Executes the line that was begun. If that takes long enough to be watched, it returns to the start of the line, and returns the playback.
+    fn play_line_at_pace(&mut self, timeline: &mut SimTimeline) -> Option<CommandPlayback> {
+        let started_at = timeline.now();
+        let interval = self.virtual_time_in(PLAYBACK_INTERVAL);
+        let mut progress = self.progress.clone();
+        let mut states =
+            VecDeque::from(timeline.with_intermediate_states(interval, |timeline| progress.play_line(timeline)));
+
+        let is_watched = timeline.now().duration_since(started_at) >= self.virtual_time_in(PLAYBACK_MIN);
+        let Some(first) = states.pop_front().filter(|_| is_watched) else {
+            self.progress = progress;
+            return None;
+        };
+
+        states.push_back(std::mem::replace(timeline, first));
+        Some(CommandPlayback { states, progress })
     }
 
     /// Executes the next lines and shows the text after them, up to the next stop or until time has to pass.
@@ -155,7 +207,9 @@ impl SimLesson {
             self.pending = match &line.action {
                 LessonScriptAction::Advance(time) => Some(LessonWait::Time(timeline.now() + *time)),
                 LessonScriptAction::Command(command) if !line.must_fail => match &**command {
-                    Command::Wait { predicate, within } => {
+                    Command::Wait { predicate, within }
+                        if predicate.never_holds_reason(|selector| timeline.resolve_brokers(selector)).is_none() =>
+                    {
                         Some(LessonWait::Predicate(Box::new(predicate.clone()), timeline.now() + *within))
                     }
                     _ => None,
@@ -167,12 +221,13 @@ impl SimLesson {
                 | LessonScriptAction::Pace(_)
                 | LessonScriptAction::Mark(_) => None,
             };
-            if self.pending.is_some() {
-                self.line_started_at = timeline.now();
-                return false;
+
+            self.line_started_at = timeline.now();
+            if self.pending.is_none() {
+                self.pending =
+                    self.play_line_at_pace(timeline).map(|playback| LessonWait::Playback(Box::new(playback)));
             }
-            self.progress.play_line(timeline);
-            if !self.progress.is_line_running() {
+            if self.pending.is_some() || !self.progress.is_line_running() {
                 return false;
             }
         }
@@ -252,9 +307,19 @@ impl SimLessonDriver for SimLesson {
     }
 
     fn advance_to(&mut self, due: Instant, timeline: &mut SimTimeline) {
-        while let Some(pending) = &self.pending {
+        while let Some(pending) = &mut self.pending {
             let has_come = match pending {
                 LessonWait::Screenshot => return,
+                LessonWait::Playback(playback) => {
+                    let due_count = playback.states.partition_point(|state| state.now() <= due);
+                    if let Some(state) = playback.states.drain(..due_count).next_back() {
+                        *timeline = state;
+                    }
+                    if !playback.states.is_empty() {
+                        return;
+                    }
+                    true
+                }
                 LessonWait::Time(moment) => {
                     let was_broken = timeline.first_violation().is_some();
                     timeline.run_until_violation((*moment).min(due));
@@ -276,11 +341,10 @@ impl SimLessonDriver for SimLesson {
                 timeline.run_to_time(due.max(timeline.now()));
                 return;
             }
-            let has_passed = matches!(self.pending.take(), Some(LessonWait::Time(_)));
-            if has_passed {
-                self.progress.mark_line_played(timeline);
-            } else {
-                self.progress.play_line(timeline);
+            match self.pending.take() {
+                Some(LessonWait::Time(_)) => self.progress.mark_line_played(timeline),
+                Some(LessonWait::Playback(playback)) => self.progress = playback.progress,
+                _ => self.progress.play_line(timeline),
             }
             if self.progress.is_line_running() {
                 self.play_until_stop(timeline);
@@ -306,7 +370,6 @@ mod tests {
     use crate::{LessonHost, LessonPlayer, initial_timeline};
     use kafkarium_lessons::parse_builtin;
     use kafkarium_view::lesson_model::LessonFocus;
-    use std::time::Duration;
 
     fn open(name: &str) -> (SimLesson, SimTimeline) {
         let definition = parse_builtin(name).expect("it ships");
@@ -317,8 +380,10 @@ mod tests {
 
     /// Lets time pass in small pieces until the reader is waited for.
     fn run(lesson: &mut SimLesson, timeline: &mut SimTimeline) {
+        let mut due = timeline.now();
         while !lesson.should_pause() {
-            lesson.advance_to(timeline.now() + Duration::from_millis(7), timeline);
+            due = due.max(timeline.now()) + Duration::from_millis(7);
+            lesson.advance_to(due, timeline);
         }
     }
 
@@ -369,6 +434,29 @@ mod tests {
         let view = lesson.view(timeline.now());
         let page = view.pages.last().expect("a page");
         assert_eq!((view.state, view.score, page.is_revealed), (LessonState::Waiting, (0, 1), true));
+    }
+
+    #[test]
+    fn a_command_that_takes_time_is_seen_on_its_way_and_ends_as_a_checked_one() {
+        let source = "Restart.\n\n```kafkarium\ntopic create t --assignment 1:2:3\npace 0.1\nrestart 1 2 3\n```\n";
+        let definition = Arc::new(kafkarium_lessons::parse_lesson("a.md", source).expect("a lesson"));
+        let mut timeline = SimTimeline::with_observer(initial_sim_run(&definition));
+        let mut lesson = SimLesson::open(Arc::clone(&definition), &mut timeline);
+        lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
+
+        let mut due = timeline.now();
+        let mut seen_down = std::collections::BTreeSet::new();
+        while !lesson.should_pause() {
+            due = due.max(timeline.now()) + Duration::from_millis(5);
+            lesson.advance_to(due, &mut timeline);
+            seen_down.extend(timeline.resolve_brokers(&kafkarium_command::BrokerSelector::Killed).unwrap_or_default());
+        }
+        assert!(!seen_down.is_empty());
+
+        let mut host = initial_timeline(&definition);
+        let mut player = LessonPlayer::new(definition);
+        while player.play_next(&mut host).is_some() {}
+        assert_eq!(host.world().trace.hash(), timeline.world().trace.hash());
     }
 
     #[test]

@@ -5,9 +5,11 @@
 //!
 //! Not here: waiting, and the source of the values.
 
+mod sentence;
 mod syntax;
 
 use super::values::{PartitionArg, join_ids};
+use crate::broker_selector::ReplicaSelector;
 use crate::{Acks, BrokerSelector};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::api::ApiKey;
@@ -155,6 +157,8 @@ pub enum GroupMetric {
     Lag,
     /// `expired orders-app`: records that were deleted before it has committed them.
     Expired,
+    /// `reprocessed orders-app`: how often our own consumers of the group have processed a record again.
+    Reprocessed,
     /// `members orders-app`.
     Members,
     /// `generation orders-app`: of a group of KIP-848 its epoch.
@@ -170,9 +174,10 @@ pub enum GroupMetric {
 }
 
 impl GroupMetric {
-    pub(super) const NAMES: [(&'static str, GroupMetric); 8] = [
+    pub(super) const NAMES: [(&'static str, GroupMetric); 9] = [
         ("lag", GroupMetric::Lag),
         ("expired", GroupMetric::Expired),
+        ("reprocessed", GroupMetric::Reprocessed),
         ("members", GroupMetric::Members),
         ("generation", GroupMetric::Generation),
         ("available", GroupMetric::Available),
@@ -185,19 +190,21 @@ impl GroupMetric {
         GroupMetric::NAMES.iter().find(|(_, metric)| *metric == self).expect("every metric has a name").0
     }
 
-    fn value_in(self, source: &GroupPredicateValues, cluster: &dyn ClusterPredicateValueSource) -> Option<i64> {
+    fn value_in(self, group: &str, cluster: &dyn ClusterPredicateValueSource) -> Option<i64> {
+        let values = || cluster.group_metrics(group);
         let expired = |(partition, committed): &(PartitionArg, i64)| {
             Some((cluster.partition_metric(PartitionMetric::LogStartOffset, partition, None)? - committed).max(0))
         };
         match self {
-            GroupMetric::Expired => source.committed.iter().map(expired).sum(),
-            GroupMetric::Lag => source.lag,
-            GroupMetric::Members => i64::try_from(source.members).ok(),
-            GroupMetric::Generation => source.generation.map(i64::from),
-            GroupMetric::Available => source.share_stats.map(|share_stats| share_stats.available),
-            GroupMetric::Acquired => source.share_stats.map(|share_stats| share_stats.acquired),
-            GroupMetric::Acknowledged => source.share_stats.map(|share_stats| share_stats.acknowledged),
-            GroupMetric::Archived => source.share_stats.map(|share_stats| share_stats.archived),
+            GroupMetric::Expired => values()?.committed.iter().map(expired).sum(),
+            GroupMetric::Reprocessed => i64::try_from(cluster.reprocessed_records(group)?).ok(),
+            GroupMetric::Lag => values()?.lag,
+            GroupMetric::Members => i64::try_from(values()?.members).ok(),
+            GroupMetric::Generation => values()?.generation.map(i64::from),
+            GroupMetric::Available => Some(values()?.share_stats?.available),
+            GroupMetric::Acquired => Some(values()?.share_stats?.acquired),
+            GroupMetric::Acknowledged => Some(values()?.share_stats?.acknowledged),
+            GroupMetric::Archived => Some(values()?.share_stats?.archived),
         }
     }
 }
@@ -401,6 +408,11 @@ pub trait ClusterPredicateValueSource {
     fn group_metrics(&self, _group: &str) -> Option<GroupPredicateValues> {
         None
     }
+    /// See [`GroupMetric::Reprocessed`]; `None` if no consumer of ours has processed a record in that group.
+    fn reprocessed_records(&self, _group: &str) -> Option<u64> {
+        None
+    }
+
     /// The number of requests of an API from the clients that match a pattern.
     fn request_count(&self, _client: &str, _api: ApiKey) -> Option<u64> {
         None
@@ -454,6 +466,70 @@ impl ClusterPredicate {
         }
     }
 
+    /// Why it can never hold, so that nobody waits for it; `None` if it can. `select` finds the brokers of a selector.
+    pub fn never_holds_reason(
+        &self,
+        select: impl FnOnce(&BrokerSelector) -> Result<Vec<BrokerId>, String>,
+    ) -> Option<String> {
+        let needs_negative = |comparison: ComparisonOp, value: i64| match comparison {
+            ComparisonOp::Less => value <= 0,
+            ComparisonOp::AtMost | ComparisonOp::Equal => value < 0,
+            ComparisonOp::NotEqual | ComparisonOp::Greater | ComparisonOp::AtLeast => false,
+        };
+        let not_negative = || "that number is never negative".to_owned();
+
+        let reason = match self {
+            ClusterPredicate::ClusterMetric { comparison: ComparisonOp::Less, value: 0, .. }
+            | ClusterPredicate::Requests(RequestCountCondition { comparison: ComparisonOp::Less, value: 0, .. }) => {
+                not_negative()
+            }
+            ClusterPredicate::GroupMetric { metric, comparison, value, .. }
+                if *metric != GroupMetric::Generation && needs_negative(*comparison, *value) =>
+            {
+                not_negative()
+            }
+            ClusterPredicate::PartitionMetric { comparison, value, .. } if needs_negative(*comparison, *value) => {
+                not_negative()
+            }
+            ClusterPredicate::ReplicaList { list: ReplicaListKind::Replicas, negated: false, brokers, .. }
+                if brokers.is_empty() =>
+            {
+                "a partition always has a replica".to_owned()
+            }
+            ClusterPredicate::WithSelector { inner, selector } => inner.selector_mismatch(selector, select)?,
+            _ => return None,
+        };
+        Some(format!("`{self}` can never hold: {reason}"))
+    }
+
+    /// Why the brokers of a selector never fit this predicate.
+    fn selector_mismatch(
+        &self,
+        selector: &BrokerSelector,
+        select: impl FnOnce(&BrokerSelector) -> Result<Vec<BrokerId>, String>,
+    ) -> Option<String> {
+        use BrokerSelector::{Controllers, LeaderOf, Nodes, Rack, ReplicasOf};
+        use ReplicaSelector::{Follower, Followers};
+
+        match (self, selector) {
+            (ClusterPredicate::ReplicaList { .. }, _) => None,
+            (ClusterPredicate::Leader { partition, negated: false, .. }, ReplicasOf(Follower | Followers, of))
+                if of == partition =>
+            {
+                Some("a follower is not the leader".to_owned())
+            }
+            (ClusterPredicate::Leader { partition, negated: true, .. }, LeaderOf(of)) if of == partition => {
+                Some("both sides are the same broker".to_owned())
+            }
+            // No failure makes these sets smaller.
+            (_, Rack(_) | Nodes | Controllers | ReplicasOf(Followers, _)) => {
+                let ids = select(selector).ok().filter(|ids| ids.len() > 1)?;
+                Some(format!("it needs one broker, and {selector} stands for {}", join_ids(&ids)))
+            }
+            _ => None,
+        }
+    }
+
     /// Evaluates the predicate with the selected brokers in place of its own.
     fn evaluate_with(&self, selector: &BrokerSelector, source: &dyn ClusterPredicateValueSource) -> PredicateResult {
         use ClusterPredicate::{Controller, Leader, PartitionMetric, ReplicaList};
@@ -502,7 +578,7 @@ impl ClusterPredicate {
                 build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
-                let observed = source.group_metrics(group).and_then(|values| metric.value_in(&values, source));
+                let observed = metric.value_in(group, source);
                 let subject_text = format!("{} {group}", metric.name());
                 build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
@@ -583,7 +659,7 @@ impl ReplicaListKind {
 }
 
 /// What a predicate may be about, for errors and completion.
-pub(crate) const SUBJECTS: [&str; 35] = [
+pub(crate) const SUBJECTS: [&str; 36] = [
     "leader",
     "isr",
     "elr",
@@ -595,6 +671,7 @@ pub(crate) const SUBJECTS: [&str; 35] = [
     "min-isr",
     "lag",
     "expired",
+    "reprocessed",
     "available",
     "acquired",
     "acknowledged",

@@ -162,6 +162,10 @@ impl ClusterPredicateValueSource for Observer {
         Some(self.pipeline_graph(0).applications_accessing(access, topic))
     }
 
+    fn reprocessed_records(&self, group: &str) -> Option<u64> {
+        self.ledger.report()?.reprocessed.get(group).copied()
+    }
+
     fn group_metrics(&self, group: &str) -> Option<GroupPredicateValues> {
         // Clients learn the end of a partition from its leader.
         let end = |topic: &str, partition| {

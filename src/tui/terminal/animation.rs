@@ -5,6 +5,7 @@
 //! Not here: the recording of a terminal (`recording`), and when frames are drawn.
 
 use super::asciicast::{AsciicastHeader, AsciicastWriter};
+use super::formats::AsciicastVersion;
 use crate::screenshot::{svg_parts, to_ansi};
 use crate::theme::Theme;
 use ratatui::buffer::Buffer;
@@ -44,8 +45,8 @@ impl Animation {
     }
 
     /// An empty asciicast. It has no date, so the same script gives the same file.
-    pub fn asciicast(title: &str, (columns, rows): (u16, u16)) -> Animation {
-        let header = AsciicastHeader { columns, rows, timestamp_s: 0, title: title.to_owned() };
+    pub fn asciicast(title: &str, version: AsciicastVersion, (columns, rows): (u16, u16)) -> Animation {
+        let header = AsciicastHeader { version, columns, rows, timestamp_s: 0, title: title.to_owned() };
         let writer = AsciicastWriter::start(Vec::new(), &header, 0).expect("memory takes it");
         Animation { encoder: Encoder::Asciicast { writer, shown: String::new() }, now_ms: 0 }
     }

@@ -1,10 +1,11 @@
-//! Writes what a terminal shows as an asciicast v3: a header, then one event per line.
+//! Writes what a terminal shows as an asciicast: a header, then one event per line.
 //!
 //! Invariants: every event is written at once and complete, so a recording that ends early is valid, and none is kept
-//! in memory. Times are whole milliseconds between events, so errors do not add up. A recording ends at [`SIZE_MAX`].
+//! in memory. Times are whole milliseconds, so errors do not add up. A recording ends at [`SIZE_MAX`].
 //!
 //! Not here: what is recorded, and when.
 
+use super::formats::{self, AsciicastVersion};
 use serde_json::json;
 use std::io::{self, Write};
 
@@ -14,6 +15,7 @@ pub(crate) const SIZE_MAX: u64 = 1 << 30;
 /// The header of a recording.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct AsciicastHeader {
+    pub version: AsciicastVersion,
     /// Columns of the terminal at the beginning.
     pub columns: u16,
     pub rows: u16,
@@ -27,6 +29,8 @@ pub(crate) struct AsciicastHeader {
 #[derive(Debug)]
 pub(crate) struct AsciicastWriter<W> {
     out: W,
+    version: AsciicastVersion,
+    started_ms: u64,
     last_ms: u64,
     written: u64,
 }
@@ -37,13 +41,26 @@ impl<W: Write> AsciicastWriter<W> {
     /// # Errors
     /// If writing fails.
     pub(crate) fn start(out: W, header: &AsciicastHeader, now_ms: u64) -> io::Result<AsciicastWriter<W>> {
-        let mut recorder = AsciicastWriter { out, last_ms: now_ms, written: 0 };
-        recorder.write_json_line(&json!({
-            "version": 3,
-            "term": { "cols": header.columns, "rows": header.rows, "type": "xterm-256color" },
-            "timestamp": header.timestamp_s,
-            "title": header.title,
-        }))?;
+        let AsciicastHeader { version, columns, rows, timestamp_s, title } = header;
+        let line = match version {
+            AsciicastVersion::V2 => json!({
+                "version": 2,
+                "width": columns,
+                "height": rows,
+                "env": { "TERM": "xterm-256color" },
+                "timestamp": timestamp_s,
+                "title": title,
+            }),
+            AsciicastVersion::V3 => json!({
+                "version": 3,
+                "term": { "cols": columns, "rows": rows, "type": "xterm-256color" },
+                "timestamp": timestamp_s,
+                "title": title,
+            }),
+        };
+
+        let mut recorder = AsciicastWriter { out, version: *version, started_ms: now_ms, last_ms: now_ms, written: 0 };
+        recorder.write_json_line(&line)?;
         Ok(recorder)
     }
 
@@ -84,7 +101,9 @@ impl<W: Write> AsciicastWriter<W> {
     /// # Errors
     /// If writing fails.
     pub(crate) fn finish(mut self, now_ms: u64, status: u8) -> io::Result<W> {
-        self.write_event(now_ms, "x", &status.to_string())?;
+        if self.version == AsciicastVersion::V3 {
+            self.write_event(now_ms, "x", &status.to_string())?;
+        }
         Ok(self.out)
     }
 
@@ -96,8 +115,10 @@ impl<W: Write> AsciicastWriter<W> {
     }
 
     fn write_event(&mut self, now_ms: u64, code: &str, data: &str) -> io::Result<()> {
-        let interval_ms = now_ms.saturating_sub(self.last_ms);
+        // Version 2 counts from the start of the recording, and version 3 from the previous event.
+        let since_ms = if self.version == AsciicastVersion::V2 { self.started_ms } else { self.last_ms };
         self.last_ms = self.last_ms.max(now_ms);
+        let interval_ms = self.last_ms - since_ms;
         // Formatted by hand: a double would print 0.033 as 0.033000000000000002.
         let data = serde_json::Value::from(data);
         let line = format!("[{}.{:03}, \"{code}\", {data}]\n", interval_ms / 1_000, interval_ms % 1_000);
@@ -121,19 +142,30 @@ impl<W: Write> AsciicastWriter<W> {
 /// If the file cannot be made or written.
 pub(crate) fn create_recording_file(
     path: &std::path::Path,
+    version: AsciicastVersion,
     size: (u16, u16),
     now_ms: u64,
 ) -> io::Result<AsciicastWriter<std::fs::File>> {
+    formats::check_recording_name(path)?;
+    if formats::is_svg(path) {
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidInput,
+            "lines are recorded as an asciicast (.cast); an SVG needs the console in a terminal",
+        ));
+    }
+
     let since_1970 = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     let header = AsciicastHeader {
+        version,
         columns: size.0,
         rows: size.1,
         timestamp_s: since_1970.as_secs(),
         title: format!("kafkarium {}", env!("CARGO_PKG_VERSION")),
     };
     // An earlier recording stays if not even the header fits on the disk.
-    let AsciicastWriter { out, last_ms, written } = AsciicastWriter::start(Vec::new(), &header, now_ms)?;
-    Ok(AsciicastWriter { out: kafkarium_text::replace_file(path, out)?, last_ms, written })
+    let AsciicastWriter { out, version, started_ms, last_ms, written } =
+        AsciicastWriter::start(Vec::new(), &header, now_ms)?;
+    Ok(AsciicastWriter { out: kafkarium_text::replace_file(path, out)?, version, started_ms, last_ms, written })
 }
 
 #[cfg(test)]
@@ -143,7 +175,13 @@ mod tests {
 
     #[test]
     fn every_line_is_an_event_and_times_are_intervals() {
-        let title = AsciicastHeader { columns: 80, rows: 24, timestamp_s: 1_700_000_000, title: "a \"title\"".into() };
+        let title = AsciicastHeader {
+            version: AsciicastVersion::V3,
+            columns: 80,
+            rows: 24,
+            timestamp_s: 1_700_000_000,
+            title: "a \"title\"".into(),
+        };
         let mut recorder = AsciicastWriter::start(Vec::new(), &title, 10_000).expect("written");
         recorder.write_output(10_033, "\x1b[2Jéé\r\n").expect("written");
         recorder.write_output(10_040, "").expect("nothing to write");
@@ -167,8 +205,33 @@ mod tests {
     }
 
     #[test]
+    fn version_2_counts_from_the_start_and_has_no_exit() {
+        let header = AsciicastHeader {
+            version: AsciicastVersion::V2,
+            columns: 80,
+            rows: 24,
+            timestamp_s: 0,
+            title: String::new(),
+        };
+        let mut recorder = AsciicastWriter::start(Vec::new(), &header, 10_000).expect("written");
+        recorder.write_output(10_500, "a").expect("written");
+        recorder.write_output(12_000, "b").expect("written");
+
+        let text = String::from_utf8(recorder.finish(13_000, 0).expect("written")).expect("UTF-8");
+        let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
+        assert_eq!([&lines[0]["version"], &lines[0]["width"], &lines[0]["height"]], [2, 80, 24]);
+        assert_eq!(lines[1..], [json!([0.5, "o", "a"]), json!([2.0, "o", "b"])]);
+    }
+
+    #[test]
     fn a_full_recording_is_an_error() {
-        let title = AsciicastHeader { columns: 80, rows: 24, timestamp_s: 0, title: String::new() };
+        let title = AsciicastHeader {
+            version: AsciicastVersion::V3,
+            columns: 80,
+            rows: 24,
+            timestamp_s: 0,
+            title: String::new(),
+        };
         let mut recorder = AsciicastWriter::start(io::sink(), &title, 0).expect("written");
         recorder.written = SIZE_MAX;
         assert!(recorder.write_output(1, "x").is_err());

@@ -11,6 +11,7 @@ pub mod animation;
 mod asciicast;
 mod decoder;
 mod events;
+pub mod formats;
 mod recording;
 pub mod run;
 pub mod saving;

@@ -6,6 +6,7 @@
 //! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing (`draw`).
 
 use super::decoder::TerminalEvent;
+use super::formats::{self, AsciicastVersion};
 use super::recording::{ScreenRecording, TeeStdout, TerminalOutputCapture};
 use super::saving;
 use super::{events, scores};
@@ -13,7 +14,7 @@ use crate::draw::{downgrade_for_terminal, draw_console};
 use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyModifiers};
-use crate::model::SchemaFileTopics;
+use crate::model::{Model, SchemaFileTopics};
 use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
 use crate::saved_lesson::LessonReplayFn;
@@ -64,6 +65,8 @@ pub struct ConsoleOptions {
     pub replay: LessonReplayFn,
     /// Record from the first frame on.
     pub record: Option<PathBuf>,
+    /// The version of recordings that are asciicasts.
+    pub asciicast_version: AsciicastVersion,
     /// Begin with the open lesson, or with the list of lessons.
     pub starts_in_lesson: bool,
     /// Begin with the screen that has this name in a link.
@@ -74,12 +77,23 @@ pub struct ConsoleOptions {
     pub quit_flag: Arc<AtomicBool>,
     /// Begin in presenter mode.
     pub is_presenting: bool,
+    /// Show of a lesson only the picture and its caption.
+    pub is_picture_only: bool,
     /// The names of the lessons that follow each other.
     pub course: Vec<String>,
     /// The topics of `--schema-file` and `--key-schema-file`.
     pub schema_file_topics: SchemaFileTopics,
     /// The title and the text of a message to show at the start.
     pub start_message: Option<(String, String)>,
+}
+
+impl ConsoleOptions {
+    /// Sets how a model presents lessons.
+    pub fn apply_presentation(&self, model: &mut Model) {
+        model.is_presenting = self.is_presenting || self.is_picture_only;
+        model.is_picture_only = self.is_picture_only;
+        model.learn.small_letters = self.is_picture_only && !self.is_presenting;
+    }
 }
 
 impl Default for ConsoleOptions {
@@ -95,6 +109,8 @@ impl Default for ConsoleOptions {
             lessons_file: None,
             replay: |_, _| Err("no simulator is here".to_owned()),
             record: None,
+            asciicast_version: AsciicastVersion::default(),
+            is_picture_only: false,
             starts_in_lesson: false,
             screen_name: None,
             starts_at_ms: None,
@@ -129,12 +145,12 @@ pub fn run_console(mut backend: impl ConsoleBackend, options: ConsoleOptions) ->
     let history_file = options.history_file.clone();
     let result = ConsoleApp::new(theme, probe, options, &mut backend).and_then(|mut console| {
         let exit = console.run(&mut backend, &signals);
-        console.end_recording();
+        let recorded = console.end_recording();
         if let Some(file) = history_file {
             // The program does not fail if it cannot save the history.
             let _ = kafkarium_text::replace_file(file, console.driver.model.history.join("\n"));
         }
-        exit
+        recorded.and(exit)
     });
     terminal::restore();
     match result {
@@ -256,6 +272,7 @@ struct ConsoleApp {
     screen: TerminalRenderer,
     started_at: Instant,
     recording: Option<ScreenRecording>,
+    asciicast_version: AsciicastVersion,
     replay: LessonReplayFn,
     quit_flag: Arc<AtomicBool>,
     /// The file for finished lessons. `None`: they are not saved.
@@ -282,7 +299,7 @@ impl ConsoleApp {
         let model = &mut driver.model;
         model.mouse = options.mouse;
         model.legend = options.legend;
-        model.is_presenting = options.is_presenting;
+        options.apply_presentation(model);
         model.learn.course.clone_from(&options.course);
         model.schema_file_topics = options.schema_file_topics.clone();
 
@@ -305,7 +322,9 @@ impl ConsoleApp {
 
         let record = options.record.as_deref();
         let recording = record
-            .map(|path| ScreenRecording::start(path, (size.width, size.height), &screen.capture, 0))
+            .map(|path| {
+                ScreenRecording::start(path, options.asciicast_version, (size.width, size.height), &screen.capture, 0)
+            })
             .transpose()?;
         let saved_scores = model.learn.scores.clone();
 
@@ -314,6 +333,7 @@ impl ConsoleApp {
             screen,
             started_at: Instant::now(),
             recording,
+            asciicast_version: options.asciicast_version,
             replay: options.replay,
             quit_flag: options.quit_flag,
             lessons_file: options.lessons_file,
@@ -419,7 +439,7 @@ impl ConsoleApp {
             Cmd::Submit(line) => {
                 // The marker has the time of the key: a simulated cluster may have taken long to run the line.
                 let sent_ms = self.driver.model.now_ms;
-                self.write_to_recording(|recording, _| recording.record_command(sent_ms, &line));
+                self.write_to_recording(|recording, _, _| recording.record_command(sent_ms, &line));
                 return Ok(None);
             }
             Cmd::Mouse(on) => return terminal::set_mouse_capture(on).map(|()| None),
@@ -434,7 +454,8 @@ impl ConsoleApp {
 
     fn save_screenshot(&self, path: &Path) -> Msg {
         let name = path.to_string_lossy();
-        let written = kafkarium_text::replace_file(path, render_screenshot(&self.driver.model, &name)).map(drop);
+        let written = formats::check_screenshot_name(path)
+            .and_then(|()| kafkarium_text::replace_file(path, render_screenshot(&self.driver.model, &name)).map(drop));
         notice_from_result(
             written.map(|()| format!("Wrote {name}")).map_err(|error| format!("Cannot write {name}: {error}")),
         )
@@ -442,13 +463,22 @@ impl ConsoleApp {
 
     /// Starts a recording, or ends the present one.
     fn toggle_recording(&mut self, path: Option<PathBuf>) -> io::Result<Msg> {
-        let ended = self.end_recording();
+        let ended = match self.end_recording() {
+            Ok(ended) => ended,
+            Err(error) => return Ok(notice_from_result(Err(format!("Cannot record to {error}")))),
+        };
         let area = self.driver.model.area;
         Ok(match (path, ended) {
             (None, Some(path)) => Msg::Notice { is_ok: true, text: format!("Recorded {}", path.display()) },
             (None, None) => Msg::Notice { is_ok: false, text: "Nothing is recorded".to_owned() },
             (Some(path), _) => {
-                match ScreenRecording::start(&path, (area.width, area.height), &self.screen.capture, self.now_ms()) {
+                match ScreenRecording::start(
+                    &path,
+                    self.asciicast_version,
+                    (area.width, area.height),
+                    &self.screen.capture,
+                    self.now_ms(),
+                ) {
                     Ok(recording) => {
                         self.recording = Some(recording);
                         self.screen.clear()?;
@@ -461,23 +491,30 @@ impl ConsoleApp {
     }
 
     /// If the recording cannot be written, it ends with a message, and the console continues.
-    fn write_to_recording(&mut self, write: impl FnOnce(&mut ScreenRecording, u64) -> io::Result<()>) {
+    fn write_to_recording(&mut self, write: impl FnOnce(&mut ScreenRecording, u64, &Model) -> io::Result<()>) {
         let now_ms = self.now_ms();
         let Some(recording) = &mut self.recording else { return };
-        if let Err(error) = write(recording, now_ms) {
-            let text = format!("The recording {} ended: {error}", recording.path().display());
-            self.end_recording();
+        if let Err(error) = write(recording, now_ms, &self.driver.model) {
+            let path = recording.path().to_owned();
+            let error = self.end_recording().err().unwrap_or(error);
+            let text = format!("The recording {} ended: {error}", path.display());
             let _ = update(&mut self.driver.model, Msg::Notice { is_ok: false, text });
         }
     }
 
-    /// Ends the recording, and returns its path.
-    fn end_recording(&mut self) -> Option<PathBuf> {
-        let recording = self.recording.take()?;
+    /// Ends the recording, and returns its path; `None` without a recording.
+    ///
+    /// # Errors
+    /// If its end cannot be written. An SVG is written only then.
+    fn end_recording(&mut self) -> io::Result<Option<PathBuf>> {
+        let Some(recording) = self.recording.take() else { return Ok(None) };
         let path = recording.path().to_owned();
-        // A recording without its last event is valid.
-        let _ = recording.finish(self.now_ms());
-        Some(path)
+
+        match recording.finish(self.now_ms()) {
+            Err(error) if formats::is_svg(&path) => Err(io::Error::other(format!("{}: {error}", path.display()))),
+            // An asciicast without its last event is valid.
+            _ => Ok(Some(path)),
+        }
     }
 
     /// Takes over the terminal again, in any state.
@@ -503,7 +540,7 @@ impl ConsoleApp {
     fn render(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<()> {
         let Size { width, height } = self.screen.terminal.size()?;
         if (width, height) != (self.driver.model.area.width, self.driver.model.area.height) {
-            self.write_to_recording(|recording, now_ms| recording.record_resize(now_ms, width, height));
+            self.write_to_recording(|recording, now_ms, _| recording.record_resize(now_ms, width, height));
             self.driver.dispatch_message(backend, Msg::Resize(width, height));
         }
 
@@ -512,8 +549,7 @@ impl ConsoleApp {
         let model = &self.driver.model;
         self.screen.draw(|area, buffer| draw_console(model, &model.view, &model.theme, area, buffer))?;
 
-        let view = Arc::clone(&self.driver.model.view);
-        self.write_to_recording(|recording, now_ms| recording.record_frame(now_ms, &view));
+        self.write_to_recording(ScreenRecording::record_frame);
         self.save_lesson_scores();
         self.driver.on_frame_drawn(self.started_at.elapsed());
         Ok(())

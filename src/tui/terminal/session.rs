@@ -7,6 +7,7 @@
 //! Not here: the texts.
 
 use super::asciicast::{self, AsciicastWriter};
+use super::formats::{self, AsciicastVersion};
 use super::saving;
 use crate::commands::{self, ConsoleOnlyCommand};
 use crate::driver::{ConsoleModelDriver, render_screenshot, whole_millis};
@@ -58,7 +59,7 @@ pub fn run_plain_mode(
     backend: &mut impl ConsoleBackend,
     input: impl BufRead + Send + 'static,
     out: impl Write,
-    record: Option<&Path>,
+    (record, asciicast_version): (Option<&Path>, AsciicastVersion),
     replay: LessonReplayFn,
     is_ending: &AtomicBool,
     is_interactive: bool,
@@ -67,7 +68,7 @@ pub fn run_plain_mode(
     let mut session = PlainModeSession {
         backend,
         replay,
-        out: PlainModeOutput { out, recorder: None, started_at: Instant::now() },
+        out: PlainModeOutput { out, asciicast_version, recorder: None, started_at: Instant::now() },
         reporter: PlainModeReporter::default(),
         incident: IncidentPrinter::default(),
         is_checking_repair: false,
@@ -110,6 +111,7 @@ fn spawn_line_reader(mut input: impl BufRead + Send + 'static) -> io::Result<Rec
 struct PlainModeOutput<W> {
     out: W,
     recorder: Option<(PathBuf, AsciicastWriter<File>)>,
+    asciicast_version: AsciicastVersion,
     started_at: Instant,
 }
 
@@ -494,7 +496,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             let view = self.backend.view(&model.view_request());
             let _ = update(&mut model, Msg::View(view));
         }
-        match kafkarium_text::replace_file(path, render_screenshot(&model, &name)).map(drop) {
+        match formats::check_screenshot_name(path)
+            .and_then(|()| kafkarium_text::replace_file(path, render_screenshot(&model, &name)).map(drop))
+        {
             Ok(()) => self.out.print_line(format!("Wrote {name}.")),
             Err(error) => self.out.print_line(format!("Failed: {name}: {error}")),
         }
@@ -528,8 +532,9 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
 
     fn start_recording(&mut self, path: &Path) -> io::Result<()> {
         self.out.finish_recording();
-        let recorder = asciicast::create_recording_file(path, SCREEN_SIZE, self.out.now_ms())
-            .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
+        let recorder =
+            asciicast::create_recording_file(path, self.out.asciicast_version, SCREEN_SIZE, self.out.now_ms())
+                .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
         self.out.recorder = Some((path.to_owned(), recorder));
         Ok(())
     }

@@ -12,9 +12,11 @@
 
 mod audit;
 pub mod position_tracker;
+mod processed;
 mod range_set;
 
 pub use audit::RecordAudit;
+pub use processed::{ProcessedRecords, ReprocessedByGroup};
 
 use crate::LedgerView;
 use kafkarium_client::metadata::TopicPartition;
@@ -89,6 +91,9 @@ pub struct LedgerReport {
     /// The readable records of each partition.
     #[serde(skip)]
     pub readable_in: RecordsByPartition,
+    /// How often our consumers of each group have processed a record again.
+    #[serde(skip)]
+    pub reprocessed: ReprocessedByGroup,
 }
 
 impl LedgerReport {
@@ -120,8 +125,13 @@ impl LedgerReport {
         for (partition, count) in other.readable_in.iter() {
             *Arc::make_mut(&mut self.readable_in).entry(partition.clone()).or_default() += count;
         }
+        for (group, count) in other.reprocessed.iter() {
+            *Arc::make_mut(&mut self.reprocessed).entry(group.clone()).or_default() += count;
+        }
+
         LedgerReport {
             counts,
+            reprocessed: self.reprocessed,
             lost: self.lost.or(other.lost),
             lost_with_acks_1: self.lost_with_acks_1 + other.lost_with_acks_1,
             readable_in: self.readable_in,
@@ -164,6 +174,8 @@ pub struct Ledger {
     readable_in: RecordsByPartition,
     /// Only an incident has one.
     pub audit: Option<RecordAudit>,
+    /// What our consumers have processed in their groups.
+    pub processed: ProcessedRecords,
 }
 
 impl Ledger {
@@ -288,6 +300,7 @@ impl Ledger {
         if let Some(audit) = &mut self.audit {
             audit.on_topic_deleted(topic);
         }
+        self.processed.on_topic_deleted(topic);
         self.partitions.retain(|partition, _| partition.topic != topic);
         Arc::make_mut(&mut self.readable_in).retain(|partition, _| partition.topic != topic);
         self.lost.retain(|_, (partition, _)| partition.topic != topic);
@@ -392,7 +405,13 @@ impl Ledger {
         });
         let has_acks_1 = |tag: &&LedgerTag| self.loads.get(&tag.load).is_some_and(|load| load.acks == Acks::Leader);
         let lost_with_acks_1 = self.lost.keys().filter(has_acks_1).count() as u64;
-        LedgerReport { counts: self.counts, lost, lost_with_acks_1, readable_in: Arc::clone(&self.readable_in) }
+        LedgerReport {
+            counts: self.counts,
+            lost,
+            lost_with_acks_1,
+            readable_in: Arc::clone(&self.readable_in),
+            reprocessed: Arc::clone(self.processed.reprocessed()),
+        }
     }
 
     /// Whether there was never a load.

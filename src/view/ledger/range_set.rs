@@ -51,6 +51,13 @@ impl RangeSet {
         self.ranges.len()
     }
 
+    /// Drops the lowest ranges, so that at most this many stay.
+    pub(super) fn keep_last_ranges(&mut self, count: usize) {
+        while self.ranges.len() > count {
+            self.ranges.pop_first();
+        }
+    }
+
     /// Every number, in order.
     pub(super) fn numbers(&self) -> impl Iterator<Item = u64> {
         self.ranges.iter().flat_map(|(first, end)| *first..*end)

@@ -369,6 +369,10 @@ fn reject_consumer_in_share_group(
 }
 
 fn execute_wait(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate, within: Duration) -> Reply {
+    if let Some(reason) = predicate.never_holds_reason(|selector| host.resolve_brokers(selector)) {
+        return Reply::failed(reason);
+    }
+
     let PredicateResult { holds, observed } = host.wait_until(predicate, within);
     if holds {
         return Reply::success_with_data(format!("{observed}."), json!({ "seen": observed }));

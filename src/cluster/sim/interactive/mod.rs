@@ -335,6 +335,11 @@ impl InteractiveSim {
     }
 
     fn run_until(&mut self, predicate: &ClusterPredicate) -> Reply {
+        if let Some(reason) = predicate.never_holds_reason(|selector| resolve_brokers(self.timeline.world(), selector))
+        {
+            return Reply::failed(reason);
+        }
+
         let end = self.timeline.now() + RUN_UNTIL_MAX;
         let is_reached = predicate.evaluate_on(self.timeline.world()).holds
             || self.timeline.run_until(end, |world, _| predicate.evaluate_on(world).holds);

@@ -79,6 +79,7 @@ fn enter_hint(model: &Model) -> &'static str {
     match &lesson.state {
         LessonState::Broken(_) => "",
         _ if lesson.is_away => "return",
+        LessonState::Asking if lesson.incident.is_none() && update::has_more_text(model, lesson) => "continue",
         LessonState::Asking if lesson.incident.is_some() => "answer",
         // Only the teacher of a class checks a repair.
         LessonState::Waiting if lesson.conceals_cause() && model.view.host.attached.is_some() => "",

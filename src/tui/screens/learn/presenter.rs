@@ -5,9 +5,10 @@
 //! small, the answers first. Every sentence is whole. Code, tables,
 //! quotes and numbered or nested lists cannot be shortened: a page with them looks as it does without presenter mode.
 
-use super::text::{RenderedLesson, choice_letter};
+use super::text::{RenderedLesson, choice_keys, choice_letter};
 use super::votes::QuizVotes;
 use crate::glyphs;
+use crate::headline;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::pen::{Pen, styled, styled_width, width, wrap};
@@ -33,7 +34,9 @@ pub(crate) fn is_presented(model: &Model, lesson: &LessonView) -> bool {
     let mut texts = parts.map_while(|part| if let ShownLessonPart::Text(text) = part { Some(text) } else { None });
     model.is_presenting
         && !model.is_in_page
-        && (model.learn.votes.counts(lesson).is_some() || !has_lines && texts.all(can_be_shortened))
+        && (model.is_picture_only
+            || model.learn.votes.counts(lesson).is_some()
+            || !has_lines && texts.all(can_be_shortened))
 }
 
 fn can_be_shortened(paragraph: &Paragraph) -> bool {
@@ -48,6 +51,59 @@ pub(crate) fn last_sentence(question: &str) -> &str {
         return "";
     }
     question.trim_end().split_sentence_bounds().last().unwrap_or_default()
+}
+
+/// The pages of the present scene, from the last text back. Commands are for the presenter: a class reads sentences.
+fn pages_from_last_prose(lesson: &LessonView) -> impl Iterator<Item = &LessonPage> {
+    lesson
+        .pages
+        .iter()
+        .rev()
+        .skip_while(|page| !matches!(page.part, ShownLessonPart::Question(_) | ShownLessonPart::Text(_)))
+}
+
+/// The question with which the text so far ends.
+fn last_question(lesson: &LessonView) -> Option<(&QuizQuestion, &LessonPage)> {
+    let page = pages_from_last_prose(lesson).next()?;
+    if let ShownLessonPart::Question(question) = &page.part { Some((question, page)) } else { None }
+}
+
+/// The sentence that stands for the last page of text: the first with a bold word, or else the first of all. Empty without prose.
+fn main_point(lesson: &LessonView) -> String {
+    let texts = pages_from_last_prose(lesson)
+        .map_while(|page| if let ShownLessonPart::Text(text) = &page.part { Some(text) } else { None });
+    let mut paragraphs: Vec<&Paragraph> = texts.filter(|paragraph| can_be_shortened(paragraph)).collect();
+    paragraphs.reverse();
+
+    // Each candidate is a paragraph, and the position in its text that the sentence has to contain.
+    let bold = paragraphs.iter().find_map(|paragraph| {
+        let index = paragraph.spans.iter().position(|span| matches!(span, LessonTextSpan::Strong(_)))?;
+        Some((*paragraph, paragraph.spans[..index].iter().map(|span| span.text().len()).sum()))
+    });
+    let Some((paragraph, position)) = bold.or(paragraphs.first().map(|first| (*first, 0))) else {
+        return String::new();
+    };
+
+    let text = paragraph.text();
+    let sentences = text.split_sentence_bound_indices().take_while(|(start, _)| *start <= position);
+    sentences.last().map_or("", |(_, sentence)| sentence).trim().to_owned()
+}
+
+/// The texts that the audience reads on this page.
+pub(super) fn visible_prose(lesson: &LessonView) -> Vec<String> {
+    match last_question(lesson) {
+        Some((question, _)) => {
+            question.choices.iter().map(|choice| choice.text.clone()).chain([question.text.clone()]).collect()
+        }
+        None => lesson
+            .lesson
+            .scenes
+            .get(lesson.scene)
+            .map(|scene| scene.title.clone())
+            .into_iter()
+            .chain([main_point(lesson)])
+            .collect(),
+    }
 }
 
 /// A text that is wrapped into lines, in large or small letters.
@@ -96,20 +152,9 @@ impl PresenterFooter<'_> {
             return PresenterFooter::Failure(rows[rows.len().saturating_sub(usize::from(CLUSTER_ROWS_MIN))..].to_vec());
         }
 
-        // Commands are for the presenter: a class reads sentences.
-        let is_prose =
-            |page: &&LessonPage| matches!(page.part, ShownLessonPart::Question(_) | ShownLessonPart::Text(_));
-        match lesson.pages.iter().rev().find(is_prose) {
-            Some(page) => match &page.part {
-                ShownLessonPart::Question(question) => PresenterFooter::Choices(question, page),
-                ShownLessonPart::Text(paragraph) if can_be_shortened(paragraph) => PresenterFooter::Line(
-                    paragraph.text().split_sentence_bounds().next().unwrap_or_default().trim().to_owned(),
-                ),
-                ShownLessonPart::Text(_) | ShownLessonPart::Command { .. } | ShownLessonPart::LessonScene(_) => {
-                    PresenterFooter::Line(String::new())
-                }
-            },
-            None => PresenterFooter::Line(String::new()),
+        match last_question(lesson) {
+            Some((question, page)) => PresenterFooter::Choices(question, page),
+            None => PresenterFooter::Line(main_point(lesson)),
         }
     }
 
@@ -136,7 +181,15 @@ pub(crate) fn draw_presenter_mode(
     let theme = pen.theme;
     pen.clear(area, ThemeBackgroundRole::Canvas);
     let inside = Rect { x: area.x + 2, width: area.width.saturating_sub(4), height: area.height - 1, ..area };
-    let footer = PresenterFooter::new(lesson, theme, inside.width);
+    let footer = match PresenterFooter::new(lesson, theme, inside.width) {
+        // A script without prose gets the cluster's headline as its caption.
+        PresenterFooter::Line(line)
+            if line.is_empty() && model.is_picture_only && lesson.lesson.prose().next().is_none() =>
+        {
+            PresenterFooter::Line(headline::cluster_headline(view).to_text())
+        }
+        footer => footer,
+    };
     let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
     let caption = match &footer {
         PresenterFooter::Choices(question, _) => last_sentence(&question.text),
@@ -181,7 +234,9 @@ pub(crate) fn draw_presenter_mode(
     if stage.height >= 4 {
         super::view::draw_embedded_screen(pen, model, view, lesson, ScreenLayout::for_lesson_pane(stage));
     }
-    draw_key_hints(pen, model, lesson, area);
+    if !model.is_picture_only {
+        draw_key_hints(pen, model, lesson, area);
+    }
 }
 
 /// Draws the sentences of a question before its last one, in small letters. Returns the area below them.
@@ -277,7 +332,7 @@ fn draw_key_hints(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: R
     };
     let mut row = Vec::new();
     let counts = [("0–9", "hands"), (glyphs::ENTER, "next choice"), ("Esc", "all counted")];
-    let letters = format!("a–{}", choice_letter(model.learn.choice_count(lesson).saturating_sub(1)));
+    let letters = choice_keys(model.learn.choice_count(lesson));
     let question_keys = [
         (letters.as_str(), "choose"),
         (glyphs::ENTER, on),
@@ -287,9 +342,11 @@ fn draw_key_hints(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: R
         ("Ctrl-↑ ↓", "size"),
     ];
     let others = [(glyphs::ENTER, on), ("←", "back"), ("P", "leave presenter"), ("Ctrl-↑ ↓", "bigger, smaller")];
+    let has_next_lesson = model.learn.course.last().is_some_and(|last| *last != lesson.lesson.name);
     let shown = match lesson.state {
         LessonState::Asking if model.learn.votes.choice_being_counted(lesson).is_some() => &counts[..],
         LessonState::Asking => &question_keys[..],
+        LessonState::Finished if !has_next_lesson => &others[1..],
         _ => &others[..],
     };
     for (key, word) in shown {

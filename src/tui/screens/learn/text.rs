@@ -47,6 +47,11 @@ pub fn choice_letter(index: usize) -> char {
     char::from(b'a' + u8::try_from(index.min(25)).unwrap_or(25))
 }
 
+/// The keys of so many choices: `a–c`.
+pub(super) fn choice_keys(count: usize) -> String {
+    if count > 1 { format!("a–{}", choice_letter(count - 1)) } else { "a".to_owned() }
+}
+
 impl RenderedLesson {
     /// The rows of the present scene, so far.
     pub fn new(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
@@ -233,6 +238,7 @@ impl RenderedLesson {
     fn push_lesson_status(&mut self, lesson: &LessonView, theme: &Theme, cells: u16) {
         match &lesson.state {
             LessonState::Running(_) | LessonState::Finished if lesson.incident.is_some() => {}
+            LessonState::Running(line) if lesson.lesson.screenshot_name(line).is_some() => {}
             LessonState::Running(line) => {
                 let role = ColorRole::Lag;
                 self.push_wrapped(
@@ -280,18 +286,22 @@ impl RenderedLesson {
 }
 
 fn styled_spans(spans: &[LessonTextSpan], theme: &Theme) -> StyledLine {
+    let is_claim = |span: &LessonTextSpan| matches!(span, LessonTextSpan::Claim(..));
+
     let mut pieces = Vec::new();
-    for span in spans {
+    for (index, span) in spans.iter().enumerate() {
         let style = match span {
-            LessonTextSpan::Plain(_) | LessonTextSpan::LineBreak | LessonTextSpan::CellBreak => {
-                theme.fg(ColorRole::Text)
-            }
             LessonTextSpan::Strong(_) => theme.bold(ColorRole::Text),
-            LessonTextSpan::Code(_) | LessonTextSpan::Claim(..) => theme.fg(ColorRole::Client),
+            LessonTextSpan::Code(_) => theme.fg(ColorRole::Client),
+            LessonTextSpan::Plain(_)
+            | LessonTextSpan::Claim(..)
+            | LessonTextSpan::LineBreak
+            | LessonTextSpan::CellBreak => theme.fg(ColorRole::Text),
         };
         pieces.push(styled(span.text().to_owned(), style));
-        if matches!(span, LessonTextSpan::Claim(..)) {
-            // It was checked against the cluster.
+
+        // The mark says that the cluster has confirmed the statement.
+        if is_claim(span) && !spans.get(index + 1).is_some_and(is_claim) {
             pieces.push(styled(glyphs::DONE, theme.fg(ColorRole::Sync)));
         }
     }

@@ -3,7 +3,7 @@
 //! Invariants: new text is visible before the lesson continues. A lesson has its own cluster, so selections and marks
 //! are not shared with the user's cluster.
 
-use super::presenter::is_presented;
+use super::presenter::{self, is_presented};
 use super::text::RenderedLesson;
 use super::{LearnScreen, list, view as look};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
@@ -18,8 +18,8 @@ use crate::screen::Screen;
 use crate::screens::{MouseClick, partition};
 use crate::update::actions::{dismiss_notices, open_help};
 use kafkarium_lessons::next_lesson;
-use kafkarium_view::lesson_model::{Lesson, LessonFocus};
-use kafkarium_view::{IncidentPhase, LessonReaderAction, LessonState, LessonView, PartitionName};
+use kafkarium_view::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
+use kafkarium_view::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView, PartitionName};
 use std::sync::Arc;
 
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
@@ -40,7 +40,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
         }
         KeyCode::Char(letter @ 'a'..='z') if !is_control && awaits_answer(lesson) => {
             let choice = usize::from(letter as u8 - b'a');
-            (choice < model.learn.choice_count(lesson)).then(|| vec![Cmd::Lesson(LessonReaderAction::Choose(choice))])
+            (choice < model.learn.choice_count(lesson)).then(|| choose_answer(model, lesson, choice))
         }
         _ => None,
     }
@@ -48,6 +48,51 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
 
 fn awaits_answer(lesson: &LessonView) -> bool {
     lesson.state == LessonState::Asking && !lesson.is_away
+}
+
+/// Selects an answer, and scrolls so that the reader sees it.
+fn choose_answer(model: &mut Model, lesson: &LessonView, choice: usize) -> Vec<Cmd> {
+    if let Some((text, _)) = render_lesson(model, lesson).filter(|_| !shows_choices(model, lesson)) {
+        scroll(model, lesson, true, usize::MAX);
+        let first_row = text.choices.get(choice).map_or(usize::MAX, |(from, _)| *from);
+        model.learn.scroll = model.learn.scroll.min(first_row);
+    }
+    vec![Cmd::Lesson(LessonReaderAction::Choose(choice))]
+}
+
+/// Whether all answers of the last question are on the screen.
+pub(super) fn shows_choices(model: &Model, lesson: &LessonView) -> bool {
+    let Some((text, height)) = render_lesson(model, lesson).filter(|_| !is_presented(model, lesson)) else {
+        return true;
+    };
+    let (Some((first, _)), Some((_, end))) = (text.choices.first(), text.choices.last()) else { return true };
+
+    // If more follows, the last row says so.
+    let bottom = model.learn.scroll + height;
+    let visible_end = bottom - usize::from(bottom < text.rows.len());
+    *first >= model.learn.scroll && *end <= visible_end
+}
+
+/// Whether text follows below the visible rows, which `↵` shows first.
+pub(super) fn has_more_text(model: &Model, lesson: &LessonView) -> bool {
+    let text = render_lesson(model, lesson).filter(|_| !is_presented(model, lesson));
+    text.is_some_and(|(text, height)| model.learn.scroll + height < text.rows.len())
+}
+
+/// The lines of the open lesson's text that are on the screen, without commands and their output.
+pub fn visible_prose(model: &Model) -> Vec<String> {
+    let Some(lesson) = &model.view.lesson else { return Vec::new() };
+    if is_presented(model, lesson) {
+        return presenter::visible_prose(lesson);
+    }
+    let Some((text, height)) = render_lesson(model, lesson) else { return Vec::new() };
+
+    let is_prose = |row: usize| {
+        let page = text.pages.partition_point(|first| *first <= row).saturating_sub(1);
+        lesson.pages.get(page).is_some_and(|page| !matches!(page.part, ShownLessonPart::Command { .. }))
+    };
+    let rows = text.rows.iter().enumerate().skip(model.learn.scroll).take(height);
+    rows.filter(|(index, _)| is_prose(*index)).map(|(_, row)| row.iter().map(|(text, _)| &**text).collect()).collect()
 }
 
 /// A key of movement: in the list of lessons; in a lesson through its steps, the answers or the text.
@@ -76,7 +121,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
                 None if to == SelectionMove::Up => last,
                 None => 0,
             };
-            return vec![Cmd::Lesson(LessonReaderAction::Choose(choice))];
+            return choose_answer(model, lesson, choice);
         }
         SelectionMove::Up | SelectionMove::Down => scroll(model, lesson, to == SelectionMove::Down, 1),
         // A presentation remote sends these two. In an incident they only scroll.
@@ -117,6 +162,10 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
         if let Some(index) = model.learn.course.iter().position(|name| *name == lesson.lesson.name) {
             let next = model.learn.course.get(index + 1).and_then(|name| kafkarium_lessons::lesson(name));
             return next.map_or_else(Vec::new, |next| open_lesson(model, next));
+        }
+        // One key too many must not end a talk.
+        if model.is_presenting {
+            return Vec::new();
         }
         let next = next_lesson(&lesson.lesson.name);
         return next.map_or_else(|| vec![Cmd::Lesson(LessonReaderAction::Leave)], |next| open_lesson(model, next));
@@ -290,7 +339,12 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
         model.learn.first_unread_page = 0;
     }
     let Some((text, height)) = render_lesson(model, lesson) else { return };
-    let first_new = text.pages.get(model.learn.first_unread_page).copied().unwrap_or(text.rows.len());
+
+    // If the new rows do not fit, the explanation comes first, and the commands before it are scrolled out.
+    let unread = model.learn.first_unread_page;
+    let is_prose = |page: &LessonPage| matches!(page.part, ShownLessonPart::Text(_) | ShownLessonPart::Question(_));
+    let first_page = unread + lesson.pages.iter().skip(unread).position(is_prose).unwrap_or(0);
+    let first_new = text.pages.get(first_page).copied().unwrap_or(text.rows.len());
     model.learn.scroll = text.rows.len().saturating_sub(height).min(first_new);
 }
 

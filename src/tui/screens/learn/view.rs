@@ -15,7 +15,7 @@
 //! Invariants: the right side is drawn by the code of the other screens. Drawing and keys share [`layout`].
 
 use super::text::{self, RenderedLesson};
-use super::{activity, keys, list};
+use super::{activity, keys, list, update};
 use crate::glyphs;
 use crate::key_binding::ScreenKeymap;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
@@ -282,11 +282,10 @@ pub(super) fn draw_embedded_screen(
         let brokers = view.brokers.len() as u64;
         let are = if brokers == 1 { "is" } else { "are" };
         let text = format!("{} {are} about to start.", pluralize(brokers, "broker"));
-        let row = [
-            styled(text, theme.fg(ColorRole::Dim)),
-            styled("  ↵", theme.bold(ColorRole::Focus)),
-            styled(" begins", theme.fg(ColorRole::Dim)),
-        ];
+        let mut row = vec![styled(text, theme.fg(ColorRole::Dim))];
+        if !model.is_picture_only {
+            row.extend(theme.styled_key_hint("  ↵", " begins"));
+        }
         let x = inner.body.x + inner.body.width.saturating_sub(styled_width(&row)) / 2;
         pen.draw_styled(x, inner.body.y + inner.body.height / 2, inner.body.width, &row);
         return;
@@ -349,7 +348,7 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Scree
         pieces.push(styled(format!(" {title}"), theme.bold(ColorRole::Text)));
         let (right, answered) = lesson.score;
         if answered > 0 {
-            pieces.push(styled(format!("   {right} of {answered} predicted"), theme.fg(ColorRole::Dim)));
+            pieces.push(styled(format!("   {right} of {answered} right"), theme.fg(ColorRole::Dim)));
         }
     }
     let at = pen.draw_styled(x, y, end.saturating_sub(x), &pieces) + 3;
@@ -371,8 +370,9 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
     let row = KeyHintRow::draw_global_keys(pen, frame);
     let mut hints: Vec<(&str, &str)> = ScreenKeymap(keys::KEYS).hints(model);
     let asking = view.lesson.as_ref().filter(|lesson| lesson.state == LessonState::Asking && !lesson.is_away);
-    let letters = asking.map(|lesson| text::choice_letter(model.learn.choice_count(lesson).saturating_sub(1)));
-    let letters = letters.map(|last| format!("a–{last}"));
+    let letters = asking
+        .filter(|lesson| update::shows_choices(model, lesson))
+        .map(|lesson| text::choice_keys(model.learn.choice_count(lesson)));
     if let Some(letters) = letters.as_ref().filter(|_| !model.is_in_page) {
         hints.insert(0, (letters, if asking.is_some_and(LessonView::conceals_cause) { "choose" } else { "predict" }));
     }

@@ -10,6 +10,7 @@
 
 mod checkpoints;
 pub(crate) mod execute;
+mod intermediate;
 
 pub use checkpoints::SimSavepoint;
 
@@ -21,7 +22,7 @@ use checkpoints::SimCheckpoint;
 use kafkarium_base::panics::catch_expected;
 use kafkarium_base::time::Instant;
 use kafkarium_cluster::execute::ExecutedCommand;
-use kafkarium_command::{BrokerCommand, Command, ConsoleCommand, Reply, resolve_selector};
+use kafkarium_command::{BrokerCommand, BrokerSelector, Command, ConsoleCommand, Reply, resolve_selector};
 use kafkarium_faults::UndoStack;
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::{ClusterDiagnosisReport, Observer};
@@ -99,6 +100,8 @@ pub struct SimTimeline {
     /// The observer's view; `None` without an observer.
     observer: Option<Box<SimObserver>>,
     undo: UndoStack,
+    /// Copies of the states that a command passes through, while a caller collects them.
+    intermediate: Option<intermediate::IntermediateStates>,
     /// Gets the virtual time every few steps, so that a host can show the progress of a long command.
     pub on_progress: fn(Instant),
 }
@@ -121,6 +124,7 @@ impl SimTimeline {
             failed_assertion: None,
             observer: None,
             undo: UndoStack::default(),
+            intermediate: None,
             on_progress: |_| {},
         }
     }
@@ -228,6 +232,14 @@ impl SimTimeline {
 
     fn is_at_failed_assertion(&self) -> bool {
         self.failed_assertion.as_ref().is_some_and(|(steps, _)| *steps == self.steps)
+    }
+
+    /// The brokers that a selector means now.
+    ///
+    /// # Errors
+    /// If there is no such broker.
+    pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        execute::resolve_brokers(self.world(), selector)
     }
 
     /// The number of steps up to now.
@@ -505,6 +517,7 @@ impl SimTimeline {
             Some(SimStepOutcome::default())
         });
         self.update_observer();
+        self.keep_intermediate_state();
         outcome
     }
 

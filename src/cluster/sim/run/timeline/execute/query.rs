@@ -242,6 +242,10 @@ impl ClusterPredicateValueSource for World {
         Some(topic_config(newest_image(self)?, &self.nodes.values().next()?.config.cluster, topic))
     }
 
+    fn reprocessed_records(&self, group: &str) -> Option<u64> {
+        self.command_ledger.processed.reprocessed().get(group).copied()
+    }
+
     fn request_count(&self, client: &str, api: ApiKey) -> Option<u64> {
         Some(self.request_counts().sum(client, api))
     }
