@@ -1,5 +1,5 @@
 # Alert rules for `kafkarium … --http`, and for kafka_exporter and the JMX exporter, whose names of metrics these are.
-# Load them with `rule_files` in prometheus.yml; docs/http.md has an example. Each cluster is to have a `job` of its own.
+# Load them with `rule_files` in prometheus.yml. Each cluster is to have a `job` of its own.
 groups:
   - name: kafka
     rules:

@@ -42,7 +42,7 @@ impl StatusArgs {
         let reason = if self.why {
             "--why observes the cluster, and --for says how long"
         } else {
-            "not every broker has answered"
+            "a broker or the controller has not answered"
         };
         let observe = || {
             cluster.wait_for_brokers(self.within);

@@ -117,7 +117,8 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "link throttle",
         "A follower copies records at this rate, and leaves the in-sync replicas if it cannot keep up. Heartbeats and metadata do not wait behind \
-         records. All clients of a broker share the limit.",
+         records. All clients of a broker share the limit. If one fetch of up to 1 MiB takes longer than the request timeout, the follower \
+         copies nothing at all.",
         &["link throttle 1 2 64KiB/s", "link throttle 1 clients 1MiB/s"],
         &["link heal", "link delay"],
     ),
@@ -552,7 +553,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help(
         "keep",
-        "The file has the last ten minutes: brokers, partitions, groups and votes, four times a second and at each event, but no records. \
+        "The file has the last ten minutes: brokers, partitions, groups and votes, but no records. \
          `kafkarium open FILE` shows it in the console, where you can go back in time.",
         &["keep crash.krec"],
         &["record", "save"],

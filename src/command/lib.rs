@@ -130,7 +130,7 @@ pub enum Command {
         #[command(flatten)]
         who: BrokerSelector,
     },
-    /// Restart brokers, one after the other; start those that are down
+    /// Restart brokers one after the other, and wait until each is back in its ISRs; start those that are down
     Restart {
         /// Which brokers.
         #[command(flatten)]
@@ -317,7 +317,7 @@ pub enum Command {
         /// What has to be true.
         #[command(flatten)]
         predicate: ClusterPredicate,
-        /// The timeout, in real time
+        /// The timeout, on the clock of the cluster
         #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = limits::DURATION.duration_parser())]
         within: Duration,
     },

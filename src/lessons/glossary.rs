@@ -162,7 +162,11 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "The first broker in a partition's replica list. A preferred leader election moves leadership back to it.",
     ),
     define_term("producer", "what-kafka-is-for", "A program that writes records."),
-    define_term("quorum", "lose-the-quorum", "A majority of the voters, which every decision needs."),
+    define_term(
+        "quorum",
+        "lose-the-quorum",
+        "The voters that elect the controller. Every decision needs a majority of them.",
+    ),
     define_term(
         "quota",
         "noisy-neighbour",

@@ -263,6 +263,8 @@ pub fn escape_xml(text: &str) -> String {
 enum SvgShape {
     /// A block from the bottom, in eighths of the cell.
     Block(u32),
+    /// Quarters of the cell, one bit each: top left, top right, bottom left, bottom right. Large letters consist of them.
+    Quadrants(u8),
     /// Lines from the middle to left, right, top, bottom.
     Lines(bool, bool, bool, bool),
     /// A broken line, level or upright.
@@ -276,6 +278,9 @@ enum SvgShape {
     /// Nothing.
     Blank,
 }
+
+/// The symbols of [`SvgShape::Quadrants`], from the bits 1 to 15.
+const QUADRANTS: [&str; 15] = ["▘", "▝", "▀", "▖", "▌", "▞", "▛", "▗", "▚", "▐", "▜", "▄", "▙", "▟", "█"];
 
 fn shape_of_symbol(symbol: &str) -> Option<SvgShape> {
     Some(match symbol {
@@ -298,7 +303,7 @@ fn shape_of_symbol(symbol: &str) -> Option<SvgShape> {
         "┃" => SvgShape::Thick,
         "▍" => SvgShape::Edge,
         "╱" => SvgShape::Slash,
-        _ => return None,
+        _ => SvgShape::Quadrants((1..).zip(QUADRANTS).find(|(_, quadrants)| *quadrants == symbol)?.0),
     })
 }
 
@@ -313,6 +318,16 @@ fn write_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, colo
         SvgShape::Block(eighths) => {
             let tall = (high * eighths + 4) / 8;
             rect(x, y + high - tall, wide, tall);
+        }
+        SvgShape::Quadrants(bits) => {
+            for (top, tall, row_bits) in [(y, high / 2, bits & 3), (y + high / 2, high - high / 2, bits >> 2)] {
+                match row_bits {
+                    1 => rect(x, top, wide / 2, tall),
+                    2 => rect(x + wide / 2, top, wide - wide / 2, tall),
+                    3 => rect(x, top, wide, tall),
+                    _ => {}
+                }
+            }
         }
         SvgShape::Dashes(true) => {
             rect(x + 1, y + high / 2, 3, 1);

@@ -1,4 +1,4 @@
-//! The console's screens and keys in `docs/console.md`, from the table of keys and the help of each screen.
+//! The console's screens and keys in `docs/console.md` and `docs/keys.md`, from the table of keys and the help of each screen.
 //!
 //! Invariant: the page has the texts of `?`; a key with the same meaning on several screens is described once.
 
@@ -47,14 +47,14 @@ fn is_digit(key_label: &str) -> bool {
 /// The keys of every screen, those of single screens, and those of time.
 pub(super) fn keys_section() -> String {
     format!(
-        "{}\n{}\n### Time\n\n{}",
+        "{}\n## Time\n\n{}{}",
         global_keys_table(HelpSection::Everywhere),
-        screen_keys_table(),
-        global_keys_table(HelpSection::Time)
+        global_keys_table(HelpSection::Time),
+        screen_keys_table()
     )
 }
 
-/// A row for each screen, with the keys that only it has, and a row for each set of screens that share keys.
+/// A table for each screen, with the keys that only it has, and one for each set of screens that share keys.
 fn screen_keys_table() -> String {
     let mut rows: Vec<(Vec<&str>, Vec<String>)> = Vec::new();
     for sheet in pages::ALL {
@@ -64,7 +64,7 @@ fn screen_keys_table() -> String {
             }
             let screens = screens_with_key(key_label, help);
             let screens = if screens.len() < SHARED_SCREENS_MIN { vec![sheet.name] } else { screens };
-            let key = format!("{} {}", format_keys(key_label), format_effect(*requirement, help));
+            let key = format!("| {} | {} |\n", format_keys(key_label), format_effect(*requirement, help));
             match rows.iter_mut().find(|(known, _)| *known == screens) {
                 Some((_, keys)) if keys.contains(&key) => {}
                 Some((_, keys)) => keys.push(key),
@@ -73,9 +73,9 @@ fn screen_keys_table() -> String {
         }
     }
     rows.sort_by_key(|(screens, _)| screens.len());
-    let mut text = "| screen | its keys |\n|---|---|\n".to_owned();
+    let mut text = String::new();
     for (screens, keys) in rows {
-        let _ = writeln!(text, "| {} | {} |", screens.join(", "), keys.join(" · "));
+        let _ = write!(text, "\n## {}\n\n| key | effect |\n|---|---|\n{}", screens.join(", "), keys.concat());
     }
     text
 }

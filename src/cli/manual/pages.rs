@@ -16,7 +16,7 @@ type GeneratedDocSection = (&'static str, &'static str, fn() -> String);
 const PARTS: [GeneratedDocSection; 8] = [
     ("compatibility.md", "apis", settings::api_versions_table),
     ("console.md", "screens", keys::screens_section),
-    ("console.md", "everywhere", keys::keys_section),
+    ("keys.md", "everywhere", keys::keys_section),
     ("http.md", "endpoints", http::endpoints_table),
     ("http.md", "metrics", http::metrics_table),
     ("settings.md", "topics", settings::topic_settings_table),

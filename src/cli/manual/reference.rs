@@ -16,8 +16,28 @@ use std::fmt::Write as _;
 const HEAD: &str = "# Commands
 
 `kafkarium` alone is `kafkarium up`. Bold rows are commands, and the rows below them are their options. `--help` lists the
-options of `sim` and `replay` ([Simulator](simulator.md)), and of `completions` and `man`. The usual forms of Kafka's scripts,
-kcat and kubectl work too.
+options of `sim` and `replay` ([Simulator](simulator.md)), and of `completions` and `man`. Many options of Kafka's scripts and
+of kcat work too, as in `kafkarium topics --list --bootstrap-server HOST:PORT` and `kafkarium -C -t orders -o beginning`.
+";
+
+/// The ways to name brokers.
+const BROKER_FORMS: &str = "
+### Naming brokers
+
+Wherever a command takes `BROKER`, you can name brokers by their ids or by their role. A role is looked up when the command runs.
+
+| you write | it means |
+|---|---|
+| `2`, `1 3`, `1,3` | the brokers with these ids |
+| `leader of orders-0` | the leader of a partition |
+| `follower of orders-0` | one follower that runs, in sync if there is one |
+| `followers of orders-0` | every replica but the leader |
+| `replica 1 of orders-0` | the first broker in the list of replicas, which a failover does not change |
+| `controller`, `controllers` | the active controller, or every voter of the quorum |
+| `coordinator of billing` | the coordinator of a group or of a transactional id |
+| `rack a`, `outside rack a` | the nodes in a rack, or all others |
+| `nodes` | every broker and every dedicated controller |
+| `killed`, `stopped` | every broker that does not run, however it went down |
 ";
 
 /// The top of the section with the options that several commands have.
@@ -51,7 +71,7 @@ const PAGES: [(&str, &str); 8] = [
     ("copy", "copy.md"),
     ("handout", "lessons.md"),
     ("open", "storage.md#recordings"),
-    ("play", "lessons.md"),
+    ("play", "demos.md"),
     ("resend", "copy.md#resend-dead-letters"),
     ("sql", "sql.md"),
 ];
@@ -372,6 +392,7 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
             }
         }
     }
+    text.push_str(BROKER_FORMS);
     text.push_str("\n### Conditions\n\nFor `wait`, `expect` and `run until`. In a shell, put `<` and `>` in quotes.\n");
     text.push_str("\n| condition | what it compares |\n|---|---|\n");
     CONDITIONS

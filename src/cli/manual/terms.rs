@@ -16,12 +16,20 @@ prints this list.
 ";
 
 const TAIL: &str = "
-No lesson explains these two:
+Other pages explain these:
 
 | term | meaning | page |
 |---|---|---|
 | ACL | A rule that allows or denies a user an operation on a topic, a group or the cluster. | [Access](access.md) |
-| ledger | The count of acknowledged and lost records, for all producers. The console's other counts cover only its own. | [HTTP](http.md#the-ledger) |
+| acknowledged | The broker has told the producer that a record is written. `acks` decides when it does that. | [Replication](replication.md#the-high-watermark) |
+| acks=0, acks=1 | The producer does not wait at all, or only until the leader has the record. | [Replication](replication.md#the-high-watermark) |
+| headline | The sentence at the top of the console, about the cluster's worst problem. | [Console](console.md#the-first-screen) |
+| KRaft | Kafka's way to keep its metadata in a quorum of its own nodes, in place of ZooKeeper. | [Controllers](controllers.md) |
+| ledger | kafkarium's count of the records that were acknowledged, and of those that were lost. | [Console](console.md#the-first-screen) |
+| load | A producer of kafkarium that keeps writing at a rate, started with `produce --rate`. | [First cluster](start.md#the-shop) |
+| replication factor | The number of replicas of each partition of a topic. | [Replication](replication.md#the-leader-and-its-followers) |
+| scene | The console's picture of one topic, with its producers, logs and consumers. | [Console](console.md#the-scene) |
+| truncation | A replica removes the records at the end of its log that its leader does not have. | [Replication](replication.md#the-leader-epoch) |
 ";
 
 /// The whole page.

@@ -94,6 +94,10 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) has_compared_brokers: bool,
     /// Every broker that answers has reported its disks, if it can, and the settings of topics were requested.
     pub(super) knows_disks: bool,
+    /// The offsets of the partitions in the scope have been requested.
+    pub(super) knows_offsets: bool,
+    /// Since when a partition may be stalled. Its next high watermark decides that.
+    pub(super) unconfirmed_stall_ms: Option<u64>,
     /// DescribeQuorum has a result, is denied, or keeps timing out.
     pub(super) knows_quorum: bool,
     /// No broker that answers reaches a controller, or none answers.
@@ -413,6 +417,8 @@ impl AttachedObserverState {
         coverage.has_responding_broker = !poller.responding.is_empty();
         coverage.lacks_controller = remote.lacks_controller() || !coverage.has_responding_broker;
         coverage.knows_disks |= coverage.is_complete && poller.has_polled_disks_and_settings();
+        coverage.knows_offsets = poller.scope == scope && poller.has_polled_offsets();
+        coverage.unconfirmed_stall_ms = remote.oldest_unconfirmed_stall_ms();
         coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
         coverage.settings.clone_from(&remote.settings);
         let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());

@@ -107,7 +107,11 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     if view.brokers.is_empty() {
         lines.extend(attached.connection_errors.iter().map(|(address, reason)| format!("{address}: {reason}")));
     }
-    lines.extend(findings.iter().filter_map(describe_hidden_problem));
+    let problems: Vec<String> = findings.iter().filter_map(describe_hidden_problem).collect();
+    if !problems.is_empty() {
+        data["problems"] = json!(problems);
+    }
+    lines.extend(problems);
     if let Some(zombie) = &view.health.stale_leader {
         data["zombie"] = json!({ "broker": zombie.broker.0, "partitions": zombie.count.total(), "example": zombie.name.to_string() });
     }
@@ -182,7 +186,27 @@ impl AttachedCluster {
     pub fn status(&self) -> (ClusterHealth, Reply) {
         self.inner
             .wait_until(DISKS_TIMEOUT, |observed| observed.coverage.knows_disks || !observed.coverage.is_complete);
+        self.observe_high_watermarks();
         cluster_status(self)
+    }
+
+    /// Waits until it is known whether the records that are uncommitted now get committed. A leader that is cut off from its followers
+    /// looks healthy in the metadata until its ISR shrinks, which takes Kafka 30 s or more.
+    fn observe_high_watermarks(&self) {
+        let timeout = Duration::from_millis(STALL_TREND_MS);
+
+        // A view selects the partitions whose offsets are requested.
+        self.inner.lock_state().build_view(&ViewRequest::default(), self.inner.now_ms());
+        self.inner.lock_state().coverage.knows_offsets = false;
+        self.inner.wait_until(timeout, |observed| {
+            observed.coverage.knows_offsets || !observed.coverage.has_responding_broker
+        });
+
+        // A busy cluster always has newer uncommitted records.
+        let now_ms = self.inner.now_ms();
+        self.inner.wait_until(timeout, |observed| {
+            observed.coverage.unconfirmed_stall_ms.is_none_or(|since_ms| since_ms > now_ms)
+        });
     }
 
     /// The same with the cause of each problem. A trend needs several responses, so this first observes the cluster: for

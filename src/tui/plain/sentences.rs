@@ -106,6 +106,7 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
         BrokerState::Suspended => format!("suspended for {span}"),
         BrokerState::Fenced => format!("up and fenced for {span}"),
         BrokerState::Crashed { message } => format!("crashed {span} ago ({message})"),
+        BrokerState::Silent { reason } if reason == BrokerState::NOT_LISTED => format!("fenced or down ({reason})"),
         BrokerState::Silent { reason } => format!("no answer for {span} ({reason})"),
     };
     let node = view.node_name(card.id);

@@ -1,9 +1,11 @@
 """Lessons of kafkarium played on Apache Kafka, a case each: where Kafka does otherwise than a lesson says, the lesson or our engine is wrong.
 
-Those that need more than clients and machines that can be killed, or another number of brokers, are listed in the log with the reason.
+Kafka runs in the network namespaces of `contrib/kafka-nodes`, so nodes can be killed and links cut. Lessons that need more, or another number of
+brokers, are listed in the log with the reason.
 """
 
 import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -11,27 +13,19 @@ from pathlib import Path
 
 from contract import Report
 
-HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent))
-
-from harness.kafka import lay_out
-
+NODES = Path(__file__).resolve().parents[3] / "contrib" / "kafka-nodes" / "nodes"
 JARS, CONTROLLERS = sys.argv.pop(1), int(sys.argv.pop(1))
 KAFKARIUM = os.environ["KAFKARIUM"]
 # Some of Kafka's times are shorter here, so that what a lesson waits for comes within a minute.
 SETTINGS = {"replica.lag.time.max.ms": 10_000, "log.retention.check.interval.ms": 1_000, "log.cleaner.backoff.ms": 500}
-# Lessons name the partition of a group, which rests on their number: Kafka's own here, unlike in other tests.
-SETTINGS["offsets.topic.num.partitions"] = 50
 # The lessons share one cluster, whose timer would move leaders in the middle of one.
 SETTINGS["leader.imbalance.check.interval.seconds"] = 86_400
 
 
-def play(nodes, report):
+def play(bootstrap, environment, report):
     """Plays the chosen lessons and tells of each."""
-    # The command for a node is our own `tests/clients/kafka`, which looks for the cluster in this folder.
-    command = f"'{sys.executable}' -B '{HERE.parent / 'kafka'}' {{verb}} {{id}}"
-    words = [KAFKARIUM, "play", "--check", "--attached", "-b", nodes.bootstrap, "--node-command", command, *report.chosen]
-    environment = dict(os.environ, KAFKA_FOLDER=str(nodes.folder))
+    command = f"'{NODES}' {{verb}} {{id}} {{peer}}"
+    words = [NODES, "run", KAFKARIUM, "play", "--check", "--attached", "-b", bootstrap, "--node-command", command, *report.chosen]
     process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, env=environment)
     name, said, is_whole = None, [], False
     for line in process.stdout:
@@ -54,15 +48,19 @@ def play(nodes, report):
 
 
 def main():
+    # The nodes have sessions of their own, so a timeout has to reach the `finally` that ends them.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     report = Report()
     if KAFKARIUM:
         with tempfile.TemporaryDirectory(prefix="kafka-lessons-") as folder:
-            nodes = lay_out(Path(folder) / "kafka", JARS, settings=SETTINGS, dedicated_controllers=CONTROLLERS).end_with_us()
+            environment = dict(os.environ, KAFKA_JARS=JARS, KAFKA_FOLDER=str(Path(folder) / "kafka"))
+            options = ["--dedicated-controllers", str(CONTROLLERS)] if CONTROLLERS else []
+            options += [f"{key}={value}" for key, value in SETTINGS.items()]
             try:
-                nodes.start_all()
-                play(nodes, report)
+                started = subprocess.run([NODES, "up", *options], env=environment, stdout=subprocess.PIPE, text=True, check=True)
+                play(started.stdout.strip(), environment, report)
             finally:
-                nodes.down()
+                subprocess.run([NODES, "down"], env=environment, check=False)
     report.done()
 
 

@@ -27,6 +27,8 @@ struct BrokerMetadata {
     is_behind: bool,
     /// Since when each of its responses has named it as the leader of a partition that has a later leader.
     claims_since_ms: Option<u64>,
+    /// It has been fenced since its last response, which may name it as a leader that is now replaced.
+    needs_comparison: bool,
     /// That has lasted for longer than new metadata takes to arrive.
     is_zombie: bool,
 }
@@ -65,15 +67,20 @@ impl MetadataSources {
         self.metadata.get(&broker).is_some_and(|known| known.is_zombie)
     }
 
-    /// Whether a broker names itself as a replaced leader, and may only be a moment late.
+    /// Whether a broker may name itself as a replaced leader, but may also be only a moment late.
     pub(super) fn has_unconfirmed_claim(&self, broker: BrokerId) -> bool {
-        self.metadata.get(&broker).is_some_and(|known| known.claims_since_ms.is_some() && !known.is_zombie)
+        self.metadata
+            .get(&broker)
+            .is_some_and(|known| (known.needs_comparison || known.claims_since_ms.is_some()) && !known.is_zombie)
     }
 
     /// Notes how a broker's metadata compares with the known one.
     pub(super) fn on_metadata(&mut self, now_ms: u64, broker: BrokerId, comparison: &MetadataComparison) {
         if comparison.is_ahead {
-            self.metadata.values_mut().for_each(|other| other.is_behind = true);
+            for (id, other) in &mut self.metadata {
+                other.is_behind = true;
+                other.needs_comparison |= !comparison.listed.contains(id);
+            }
         }
 
         let earlier_claim_ms = self.metadata.get(&broker).and_then(|known| known.claims_since_ms);
@@ -82,6 +89,7 @@ impl MetadataSources {
             listed: comparison.listed.clone(),
             is_behind: comparison.is_behind && !comparison.is_ahead,
             claims_since_ms,
+            needs_comparison: false,
             is_zombie: claims_since_ms.is_some_and(|since_ms| now_ms >= since_ms + METADATA_DELAY_MS),
         };
         self.metadata.insert(broker, metadata);

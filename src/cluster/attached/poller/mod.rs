@@ -138,7 +138,7 @@ fn bootstrap_server_id(index: usize) -> BrokerId {
 /// Polls an attached cluster for the data in view, within a request budget.
 pub(super) struct ClusterPoller {
     pub(super) remote: PolledClusterState,
-    scope: AttachedClusterPollScope,
+    pub(super) scope: AttachedClusterPollScope,
     budget: AttachedClusterRateLimiter,
     /// When each was asked last.
     last_sent_ms: BTreeMap<AttachedClusterPollKind, u64>,
@@ -361,6 +361,14 @@ impl ClusterPoller {
         let log_dirs = self.responding.keys().map(|broker| AttachedClusterPollKind::LogDirs(*broker));
         let settings = [AttachedClusterPollKind::BrokerConfigs, AttachedClusterPollKind::TopicConfigs];
         log_dirs.chain(settings).all(|kind| self.has_polled(kind))
+    }
+
+    /// Whether the high watermarks and the log end offsets in the scope were requested from every broker that responds.
+    pub(super) fn has_polled_offsets(&self) -> bool {
+        let kinds = |broker: &BrokerId| {
+            [AttachedClusterPollKind::HighWatermarks(*broker), AttachedClusterPollKind::EndOffsets(*broker)]
+        };
+        self.responding.keys().flat_map(kinds).all(|kind| self.has_polled(kind))
     }
 
     /// The requests that can find the address of a broker that has replicas, and that the metadata omits.

@@ -278,6 +278,11 @@ impl PolledClusterState {
         mark.is_stalled = mark.uncommitted_since_ms.is_some_and(|since_ms| since_ms < now_ms);
     }
 
+    /// Since when records have been uncommitted in some partition whose high watermark has not been requested again.
+    pub(super) fn oldest_unconfirmed_stall_ms(&self) -> Option<u64> {
+        self.high_watermarks.values().filter(|mark| !mark.is_stalled).filter_map(|mark| mark.uncommitted_since_ms).min()
+    }
+
     /// Forgets the stalls of a leader that does not answer, because they can end unobserved.
     pub(super) fn forget_stalls(&mut self, leader: BrokerId) {
         for (id, mark) in &mut self.high_watermarks {
