@@ -23,8 +23,8 @@ pub fn format_duration(milliseconds: u64) -> String {
 
 /// A duration of which only the bounds are known: `3.9 to 8.2 s`. Bounds that look the same are printed once.
 pub fn format_duration_range(least_ms: u64, most_ms: u64) -> String {
-    let least = if least_ms == 0 && most_ms > 0 { "0".to_owned() } else { format_duration(least_ms) };
-    let most = format_duration(most_ms);
+    let least = if least_ms == 0 && most_ms > 0 { "0".to_owned() } else { format_duration_compact(least_ms) };
+    let most = format_duration_compact(most_ms);
     if least == most {
         return most;
     }

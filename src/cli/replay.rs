@@ -140,7 +140,7 @@ pub(super) fn random_seed() -> u64 {
 /// Shows a simulated cluster until the user quits, and reports a panic of the run. `socket` is for `kafkarium ctl`,
 /// `http` for other programs, and `repro_command` is the command that repeats the run.
 pub(super) fn run_sim_console(
-    sim: InteractiveSim,
+    mut sim: InteractiveSim,
     console: &ConsoleArgs,
     socket: Option<&Path>,
     http: Option<HttpListener>,
@@ -149,6 +149,8 @@ pub(super) fn run_sim_console(
 ) -> CliResult {
     let shutdown = if console.is_line_mode() { Some(register_shutdown_flag()?) } else { None };
     let is_paused = sim.time_to_next_event().is_none();
+    sim.shows_long_runs = !console.is_line_mode();
+
     let mut backend = SimConsoleBackend::open(sim)?;
     let _control = socket.map(|path| bind_control_socket(path, backend.api())).transpose()?;
     let http = http.map(|listener| listener.serve_without_tls(backend.api())).transpose()?;

@@ -73,6 +73,22 @@ pub(super) struct StatusSchema {
     /// Monitored clusters only: data that cannot be read.
     #[schema(required = false)]
     not_seen: Vec<MissingDataSchema>,
+    /// Monitored clusters only: sentences about the problems that the other fields do not show, such as writes that are refused.
+    #[schema(required = false)]
+    problems: Vec<String>,
+    /// Monitored clusters only: a replaced leader that still claims its partitions.
+    #[schema(required = false)]
+    zombie: ZombieLeader,
+}
+
+/// A broker that acts as the leader of partitions that have a later one.
+#[derive(ToSchema)]
+struct ZombieLeader {
+    broker: i32,
+    /// The number of these partitions.
+    partitions: usize,
+    /// The name of one of them.
+    example: String,
 }
 
 fn health_schema() -> ObjectBuilder {

@@ -35,8 +35,8 @@ const CONSOLES: [(&str, &[Promise]); 6] = [
         ],
     ),
     ("kafkarium attach -b HOST:PORT", &[("", "orders-app")]),
-    ("kafkarium play failover.md", &[("", "The end")]),
     ("kafkarium play leader-failover", &[("", "continue")]),
+    ("kafkarium play failover.md", &[("", "The end")]),
     ("kafkarium up --compose compose.yaml", &[("", "invoices")]),
     ("kafkarium --empty --data shop", &[("", "9092")]),
 ];

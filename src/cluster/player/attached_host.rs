@@ -9,6 +9,7 @@
 use crate::{LessonHost, is_same_output};
 use kafkarium_attached::{AttachedCluster, NodeCommand, unsupported_reason};
 use kafkarium_command::predicate::{ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric, PredicateResult};
+use kafkarium_command::{BrokerSelector, LinkFaultCommand};
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand, ProduceOrStopCommand, Reply, TopicCommand, parse_line};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
@@ -78,6 +79,8 @@ pub struct AttachedLessonHost {
     started_at: Instant,
     topics: BTreeSet<String>,
     groups: BTreeSet<String>,
+    /// The number of brokers, if the lesson expects them to be the voters of the quorum.
+    combined_nodes: Option<usize>,
     /// A load writes or has written: real time decides how much.
     has_load: bool,
     /// The clean-up has begun, so the lesson may change nothing more.
@@ -109,6 +112,7 @@ impl AttachedLessonHost {
             started_at: Instant::now(),
             topics,
             groups,
+            combined_nodes: (lesson.dedicated_controllers == 0).then_some(lesson.brokers.into()),
             has_load: false,
             is_over: Arc::default(),
         })
@@ -231,13 +235,23 @@ fn with_sorted_isr(output: &str) -> String {
 }
 
 impl LessonHost for AttachedLessonHost {
-    fn execute(&mut self, command: Command) -> Reply {
+    fn execute(&mut self, mut command: Command) -> Reply {
         if self.is_over.load(Ordering::Acquire) {
             return Reply::failed("the lesson has ended");
         }
         if let Command::Produce(ProduceOrStopCommand::Records(produce)) = &command {
             self.has_load |= produce.records.rate.is_some();
         }
+
+        // In the lesson, a broker that is cut off from all others also loses the controller. This cluster may have dedicated ones.
+        if let Command::Link(LinkFaultCommand::Cut { link } | LinkFaultCommand::Heal { link }) = &mut command
+            && link.from.len() == 1
+            && Some(link.to.len() + 1) == self.combined_nodes
+            && link.to.len() > 1
+        {
+            link.selectors[1] = Some(BrokerSelector::Nodes);
+        }
+
         let topic = match &command {
             Command::Topic(
                 TopicCommand::Create { name, partitions, .. } | TopicCommand::Alter { name, partitions, .. },

@@ -445,13 +445,15 @@ mod tests {
         lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
 
         let mut due = timeline.now();
-        let mut seen_down = std::collections::BTreeSet::new();
+        let mut seen_isrs = std::collections::BTreeSet::new();
         while !lesson.should_pause() {
             due = due.max(timeline.now()) + Duration::from_millis(5);
             lesson.advance_to(due, &mut timeline);
-            seen_down.extend(timeline.resolve_brokers(&kafkarium_command::BrokerSelector::Killed).unwrap_or_default());
+            let result =
+                "isr t-0 = none".parse::<ClusterPredicate>().expect("a condition").evaluate_on(timeline.world());
+            seen_isrs.insert(result.observed);
         }
-        assert!(!seen_down.is_empty());
+        assert!(seen_isrs.len() > 3, "{seen_isrs:?}");
 
         let mut host = initial_timeline(&definition);
         let mut player = LessonPlayer::new(definition);

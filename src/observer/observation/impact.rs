@@ -184,7 +184,7 @@ impl<'a> FaultImpactReader<'a> {
 
     /// What is not known, and why.
     fn missing_data_items(&self, down: &[BrokerId], impact: &OutageForecast) -> Vec<CommandForecastItem> {
-        if self.metadata.source().is_none() {
+        if self.metadata.image().brokers.is_empty() {
             return vec![impact_item(PredictedFaultEffectKind::Unknown, None, "not known: no broker has reported yet")];
         }
 

@@ -372,7 +372,7 @@ fn a_broker_that_was_down_at_attach_has_no_failure_time() {
         (headline.chip.as_str(), headline.subject.clone()),
         ("BROKER 2 DOWN", ExplanationSubject::Broker(BrokerId(2)))
     );
-    assert!(headline.to_text().ends_with("It has been silent since this console connected."), "{}", headline.to_text());
+    assert!(headline.to_text().ends_with("That began before this console connected."), "{}", headline.to_text());
     assert!(!headline.to_text().contains("1.2 s"));
 }
 

@@ -221,8 +221,15 @@ fn describe_cut_link(input: &SceneInput<'_>, partition: &PartitionDetailView) ->
     if is_cut(input.view, leader, CLIENTS) {
         return Some("The link of the clients to the leader is cut.".to_owned());
     }
-    let follower = partition.replicas.iter().find(|replica| is_cut(input.view, leader, replica.broker))?;
-    Some(format!("Broker {} cannot fetch, because its link to the leader is cut.", follower.broker))
+
+    let followers = partition.replicas.iter().map(|replica| replica.broker);
+    match followers.filter(|follower| is_cut(input.view, leader, *follower)).collect::<Vec<_>>()[..] {
+        [] => None,
+        [follower] => Some(format!("Broker {follower} cannot fetch, because its link to the leader is cut.")),
+        ref several => {
+            Some(format!("{} followers cannot fetch, because their links to the leader are cut.", several.len()))
+        }
+    }
 }
 
 fn describe_stall(_: &SceneInput<'_>, partition: &PartitionDetailView) -> Option<String> {

@@ -5,7 +5,6 @@ brokers, are listed in the log with the reason.
 """
 
 import os
-import signal
 import subprocess
 import sys
 import tempfile
@@ -48,19 +47,16 @@ def play(bootstrap, environment, report):
 
 
 def main():
-    # The nodes have sessions of their own, so a timeout has to reach the `finally` that ends them.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     report = Report()
     if KAFKARIUM:
         with tempfile.TemporaryDirectory(prefix="kafka-lessons-") as folder:
             environment = dict(os.environ, KAFKA_JARS=JARS, KAFKA_FOLDER=str(Path(folder) / "kafka"))
             options = ["--dedicated-controllers", str(CONTROLLERS)] if CONTROLLERS else []
             options += [f"{key}={value}" for key, value in SETTINGS.items()]
-            try:
+            # This ends the nodes when its input closes, which also happens if this process is killed.
+            with subprocess.Popen(["sh", "-c", 'cat; exec "$0" down', NODES], stdin=subprocess.PIPE, env=environment, start_new_session=True):
                 started = subprocess.run([NODES, "up", *options], env=environment, stdout=subprocess.PIPE, text=True, check=True)
                 play(started.stdout.strip(), environment, report)
-            finally:
-                subprocess.run([NODES, "down"], env=environment, check=False)
     report.done()
 
 

@@ -18,7 +18,7 @@ fn an_incident_is_solved_with_lines_of_text() {
     ];
     assert!(expected.map(|part| text.find(part).unwrap_or_else(|| panic!("{part}:\n{text}"))).is_sorted(), "{text}");
     let (_, text) = play("broker 3\nbroker 3\ncontroller 101\ncontroller 102\n");
-    let (before, after) = text.split_once("Found it.").expect("two of the three voters are down");
+    let (before, after) = text.split_once("You have found it:").expect("two of the three voters are down");
     assert!(before.matches("not at broker 3").count() == 2 && !before.contains("  a: "), "{text}");
     assert!(after.contains("  a: "), "{text}");
     let (code, text) = play("heal\n");

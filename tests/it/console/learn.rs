@@ -47,11 +47,11 @@ fn a_whole_lesson_by_keys_in_a_terminal() {
     terminal.wait_for_text("From which brokers");
     // A wrong guess first; then back, and the right one.
     terminal.keys("c\r");
-    terminal.wait_for_text("0 of 1 predicted");
+    terminal.wait_for_text("0 of 1 right");
     terminal.keys("\x1b[D");
     terminal.wait_until("the question again", |terminal| !terminal.text().contains("predicted"));
     terminal.keys("b\r");
-    terminal.wait_for_text("1 of 1 predicted");
+    terminal.wait_for_text("1 of 1 right");
     // Look around, go back in time, and return to where the lesson was.
     terminal.keys("1");
     terminal.wait_for_text("IN SYNC");

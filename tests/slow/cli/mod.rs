@@ -2,6 +2,7 @@
 
 mod files;
 mod habits;
+mod node_command;
 mod stories;
 mod teaching;
 mod waits;

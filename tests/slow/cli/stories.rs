@@ -84,6 +84,60 @@ fn a_script_is_recorded_without_a_terminal_and_writes_only_where_it_is_told() {
 }
 
 #[test]
+fn a_picture_has_its_caption_and_nothing_of_the_console() {
+    let home = tempfile::tempdir().expect("a folder");
+    let source = "Look. The **leader dies** now.\n\n```kafkarium\ntopic create t --assignment 1:2:3\nkill 1\nrun 1s\nscreenshot a.txt\n```\n";
+    fs::write(home.path().join("talk.md"), source).expect("written");
+    let slide = |options: &[&str]| {
+        let (code, text) =
+            run_with_stdin(home.path(), &[&["play", "talk.md", "--screenshots=."], options].concat(), "");
+        assert_eq!(code, Some(0), "{text}");
+        fs::read_to_string(home.path().join("a.txt")).expect("a slide")
+    };
+
+    let console = slide(&[]);
+    let picture = slide(&["--picture"]);
+    for part in ["1 Cluster", "seed 1", "$ kill 1", "? help", "Look."] {
+        assert!(console.contains(part) && !picture.contains(part), "{part}\n{console}\n{picture}");
+    }
+    assert!(picture.contains("The leader dies now.") && picture.contains("✕ dead"), "{picture}");
+    assert!(!console.contains("screenshot"), "{console}");
+}
+
+#[test]
+fn an_option_of_play_applies_or_is_refused() {
+    let home = tempfile::tempdir().expect("a folder");
+    fs::write(
+        home.path().join("a.md"),
+        script("seed: 1", "topic create t --partitions 1\nwait leader t-0 != 3 --within 1s"),
+    )
+    .expect("written");
+    let play = |options: &[&str]| run_with_stdin(home.path(), &[&["play", "a.md"], options].concat(), "");
+
+    let (code, text) = play(&["--check", "--seeds", "12"]);
+    assert!(code == Some(1) && text.contains(" of 12 seeds"), "{text}");
+    for (options, hint) in
+        [(&["--record=a.gif"][..], "agg"), (&["--size=80x24"], "--size"), (&["--check", "--record=a.cast"], "--record")]
+    {
+        let (code, text) = play(options);
+        assert!(code == Some(2) && text.contains(hint), "{text}");
+    }
+}
+
+#[test]
+fn only_a_producer_with_several_requests_in_flight_reorders_records() {
+    for (in_flight, condition) in [(1, "reordered = 0"), (5, "reordered > 0")] {
+        let commands = format!(
+            "topic create t --partitions 1\nlink delay clients nodes 50ms\nproduce t --rate 50/s --no-idempotence --max-in-flight {in_flight}\n\
+             run 1s\nfail Produce NOT_ENOUGH_REPLICAS --count 2\nrun 2s\nkill leader of t-0\nrun 8s\nproduce stop\nrun 2s\n\
+             expect {condition}\nexpect lost = 0\nexpect readable > 500\n! produce t --max-in-flight 2"
+        );
+        let (code, text) = check("seed: 1", &commands);
+        assert_eq!(code, Some(0), "{text}");
+    }
+}
+
+#[test]
 fn if_not_exists_keeps_the_topic_that_exists() {
     let commands = "topic create t --assignment 2 --if-not-exists
 ! topic create t --assignment 3

@@ -70,7 +70,7 @@ fn a_class_of_two_finds_the_cause_and_sees_the_ending_when_the_teacher_has_repai
         student.type_until("broker metrics\n", "DISK: how long a write takes");
         student.type_until("status --why\n", "the cause is yours to find");
         student.type_until("topic create mine\n", "only the teacher changes it");
-        let page = student.type_until(&format!("why\npartition {topic}-0\n"), "Found it.");
+        let page = student.type_until(&format!("why\npartition {topic}-0\n"), "You have found it:");
         assert!(!page.contains("not hosted") && !page.contains("min.insync"), "{page}");
     }
     students[0].type_until("hint\na\nb\nc\nd\n", "Now propose a repair.");

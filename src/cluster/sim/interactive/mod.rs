@@ -8,6 +8,7 @@
 
 mod incident_input;
 mod lesson;
+mod long_run;
 #[cfg(test)]
 mod memory_tests;
 mod run_link;
@@ -92,6 +93,9 @@ pub struct InteractiveSim {
     http_url: Option<String>,
     /// What the run started from; `None` if a link cannot name it.
     origin: Option<SimOrigin>,
+    /// Whether `run` with a long duration advances in rounds, so that a console shows the time passing and can pause it.
+    pub shows_long_runs: bool,
+    long_run: Option<long_run::LongRun>,
     /// Called before each command. A host in which a panic aborts keeps the command for its report.
     pub before_command: fn(&InteractiveSim, &Command),
 }
@@ -149,6 +153,8 @@ impl InteractiveSim {
             incident_inputs: Vec::new(),
             http_url: None,
             origin: None,
+            shows_long_runs: false,
+            long_run: None,
             before_command: |_, _| {},
         }
     }
@@ -224,6 +230,9 @@ impl InteractiveSim {
     pub fn advance(&mut self, real: Duration) -> bool {
         self.report_stopped_loads();
         self.advance_lesson_timer(real);
+        if self.long_run.is_some() {
+            return self.advance_long_run();
+        }
         if self.is_paused || self.advance_lesson(real) {
             return false;
         }
@@ -645,6 +654,7 @@ impl ConsoleBackend for InteractiveSim {
     fn submit_command(&mut self, line: &str) -> SubmittedCommandId {
         let id = self.next_command_id();
         let outcome = match parse_line(line) {
+            Ok(command) if self.begin_long_run(id, line, &command) => return id,
             Ok(command) => self.execute(command).into_console_outcome(),
             Err(error) => ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() },
         };

@@ -343,8 +343,9 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     // If the new rows do not fit, the explanation comes first, and the commands before it are scrolled out.
     let unread = model.learn.first_unread_page;
     let is_prose = |page: &LessonPage| matches!(page.part, ShownLessonPart::Text(_) | ShownLessonPart::Question(_));
-    let first_page = unread + lesson.pages.iter().skip(unread).position(is_prose).unwrap_or(0);
-    let first_new = text.pages.get(first_page).copied().unwrap_or(text.rows.len());
+    let first_prose = lesson.pages.iter().skip(unread).position(is_prose);
+    // Commands alone scroll like a terminal, so that the newest one is visible.
+    let first_new = first_prose.map_or(text.rows.len(), |index| text.pages[unread + index]);
     model.learn.scroll = text.rows.len().saturating_sub(height).min(first_new);
 }
 
