@@ -21,6 +21,7 @@ use kafkarium_observer::observation::{AttachedGroupLag, HostEventDescription, Ob
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_schemas::TopicSchemaFile;
 use kafkarium_tasks::WorkloadTasks;
+use kafkarium_view::GroupDetail;
 use kafkarium_view::{
     AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState, HostCapabilities, PartitionName,
     ReplicaView, TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
@@ -84,6 +85,8 @@ pub(super) struct AttachedClusterPollStatus {
     polled_partitions: Vec<PartitionId>,
     /// The partitions that have left the view, until their offsets have been returned again.
     outdated_partitions: BTreeSet<PartitionId>,
+    /// The partitions in view whose leader has not returned a high watermark lately.
+    outdated_high_watermarks: BTreeSet<PartitionId>,
     /// Topics in view whose log sizes are not known.
     unsized_topics: BTreeSet<String>,
     /// How many requests were sent.
@@ -390,6 +393,12 @@ impl AttachedObserverState {
         coverage.request_count = poller.request_count;
         coverage.attached.is_loading = !poller.has_polled_scope(&scope);
         coverage.note_polled_partitions(&scope.partitions, &remote.image);
+        coverage.outdated_high_watermarks = self
+            .observer
+            .partitions_to_poll()
+            .into_iter()
+            .filter(|id| poller.is_high_watermark_outdated(*id, now_ms))
+            .collect();
         coverage.attached.missing = remote.unavailable.values().cloned().collect();
         coverage.missing_rights.clone_from(&remote.missing_rights);
         coverage.attached.silent_from_start = self.feed.unresponsive_from_start.iter().copied().collect();
@@ -528,6 +537,9 @@ impl AttachedObserverState {
             view.groups.iter_mut().flat_map(|groups| &mut groups.rows).chain(summaries),
             is_present,
         );
+        if let Some(detail) = view.groups.as_mut().and_then(|groups| groups.detail.as_mut()).filter(|_| is_present) {
+            self.mask_outdated_commits(detail);
+        }
         if !can_poll_all_ends(&view) {
             view.rows.rows.iter_mut().filter(|row| row.summary.is_some()).for_each(|row| row.records_per_s = None);
         }
@@ -599,28 +611,41 @@ impl AttachedObserverState {
     /// Removes the offsets of partitions that have come back into view: they are from the last time that those were shown.
     fn mask_outdated_offsets(&self, view: &mut ClusterView) {
         let image = self.observer.metadata_image();
-        let is_outdated = |name: &PartitionName| {
+        let is_among = |name: &PartitionName, ids: &BTreeSet<PartitionId>| {
             let id = image.topic_ids.get(&*name.topic).map(|topic| PartitionId::new(*topic, name.partition));
-            id.is_some_and(|id| self.coverage.outdated_partitions.contains(&id))
+            id.is_some_and(|id| ids.contains(&id))
         };
+        let is_outdated = |name: &PartitionName| is_among(name, &self.coverage.outdated_partitions);
+        let lacks_high_watermark =
+            |name: &PartitionName| is_outdated(name) || is_among(name, &self.coverage.outdated_high_watermarks);
 
-        for row in view.rows.rows.iter_mut().filter(|row| is_outdated(&row.name)) {
+        for row in view.rows.rows.iter_mut().filter(|row| lacks_high_watermark(&row.name)) {
             row.high_watermark = None;
             row.records_per_s = None;
-            for replica in &mut row.replicas {
+            for replica in row.replicas.iter_mut().filter(|_| is_outdated(&row.name)) {
                 *replica = ReplicaView { log_end: None, behind: 0, to_truncate: 0, ..*replica };
             }
         }
 
         let of_scene = view.scene.iter_mut().flat_map(|scene| &mut scene.partitions).map(|(partition, _)| partition);
         let details = view.partition_detail.as_deref_mut().into_iter().chain(of_scene);
-        for detail in details.filter(|detail| is_outdated(&detail.name)) {
+        for detail in details.filter(|detail| lacks_high_watermark(&detail.name)) {
             detail.high_watermark = None;
             detail.records_per_s = None;
-            for replica in &mut detail.replicas {
+            for replica in detail.replicas.iter_mut().filter(|_| is_outdated(&detail.name)) {
                 replica.log_end = None;
                 replica.behind = 0;
                 replica.diverges_at = None;
+            }
+        }
+    }
+
+    /// Removes the committed offsets of a group that has come back into view. Without a coordinator they stay, beside that mark.
+    fn mask_outdated_commits(&self, detail: &mut GroupDetail) {
+        if detail.state != GroupState::NoCoordinator && self.observer.stale_group_lag(&detail.name).is_some() {
+            for partition in &mut detail.partitions {
+                partition.committed = None;
+                partition.age = None;
             }
         }
     }

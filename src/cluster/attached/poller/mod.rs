@@ -371,6 +371,24 @@ impl ClusterPoller {
         self.responding.keys().flat_map(kinds).all(|kind| self.has_polled(kind))
     }
 
+    /// Whether a partition's leader answers, and has not returned its high watermark lately. A new leader refuses that request until it has
+    /// committed all records of its predecessor (KIP-207).
+    pub(super) fn is_high_watermark_outdated(&self, id: PartitionId, now_ms: u64) -> bool {
+        const MISSED_POLLS: u64 = 3;
+        const AGE_MIN_MS: u64 = 10_000;
+
+        let leader = self
+            .remote
+            .image
+            .partition(id)
+            .and_then(|state| state.leader)
+            .filter(|leader| self.responding.contains_key(leader));
+        let (Some(leader), Some(polled_ms)) = (leader, self.remote.high_watermark_polled_ms(id)) else { return false };
+        let period_ms =
+            self.base_period_ms(AttachedClusterPollKind::HighWatermarks(leader), self.view_period_ms(now_ms));
+        now_ms > polled_ms + AGE_MIN_MS.max(MISSED_POLLS * period_ms)
+    }
+
     /// The requests that can find the address of a broker that has replicas, and that the metadata omits.
     fn address_polls(&self) -> Vec<AttachedClusterPollKind> {
         if self.remote.hosts_without_address.is_empty() {

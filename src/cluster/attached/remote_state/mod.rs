@@ -60,6 +60,8 @@ struct PolledReplicaLog {
 struct PolledHighWatermark {
     leader_epoch: i32,
     high_watermark: i64,
+    /// When a leader has last returned it.
+    polled_ms: u64,
     /// Since when the leader has had records beyond it.
     uncommitted_since_ms: Option<u64>,
     /// A later response has returned the same high watermark.
@@ -270,12 +272,24 @@ impl PolledClusterState {
         // The leader has a replica, even if its log end offset was never requested.
         self.replica_log_mut(leader, id);
         let Some(leader_epoch) = self.image.partition(id).map(|state| state.leader_epoch) else { return };
-        let new = PolledHighWatermark { leader_epoch, high_watermark, uncommitted_since_ms: None, is_stalled: false };
+        let new = PolledHighWatermark {
+            leader_epoch,
+            high_watermark,
+            polled_ms: now_ms,
+            uncommitted_since_ms: None,
+            is_stalled: false,
+        };
         let mark = self.high_watermarks.entry(id).or_insert(new);
         if (mark.leader_epoch, mark.high_watermark) != (leader_epoch, high_watermark) {
             *mark = new;
         }
+        mark.polled_ms = now_ms;
         mark.is_stalled = mark.uncommitted_since_ms.is_some_and(|since_ms| since_ms < now_ms);
+    }
+
+    /// When a leader has last returned the high watermark of a partition.
+    pub(super) fn high_watermark_polled_ms(&self, id: PartitionId) -> Option<u64> {
+        self.high_watermarks.get(&id).map(|mark| mark.polled_ms)
     }
 
     /// Since when records have been uncommitted in some partition whose high watermark has not been requested again.

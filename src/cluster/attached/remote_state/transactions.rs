@@ -72,6 +72,10 @@ impl PolledClusterState {
                     client_version: 0,
                 },
             });
+            // The start that was described belongs to the previous transaction.
+            if status != one.state.status && status == TransactionStatus::Ongoing {
+                one.state.started_at_ms = -1;
+            }
             one.state.status = status;
             one.state.producer_id = state.producer_id.0;
             reported.insert(id, one);

@@ -10,7 +10,7 @@ use kafkarium_view::{
     CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow, GroupState, RecordAge,
     STUCK_AFTER_MS, StuckGroup,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 /// A console measures an age in steps of this many milliseconds.
@@ -113,6 +113,8 @@ impl Judge<'_> {
             // The ends can be from just before the group's first commit in a partition.
             let positions = self.now().groups.get(name).map(|group| &group.positions);
             let bounds = |truth: &Truth| [truth.group_lag(name), positions.and_then(|now| truth.lag_from(now))];
+            // Beside the mark of a missing coordinator, the offsets are the last known ones.
+            let period = if row.state == GroupState::NoCoordinator { self.ever() } else { period };
             self.check("lag of a group", name, lag, period.spans_lag(lag, |truth| bounds(truth).into_iter().flatten()));
         }
         if let Some(stale) = row.stale_lag {
@@ -137,7 +139,7 @@ impl Judge<'_> {
                     let end = truth.high_watermark(truth.partition_id(&partition.name)?)?;
                     Some(LagBounds { position: position(truth)?, end })
                 };
-                self.check("lag of a group in a partition", &subject, lag, self.just_now().spans_lag(lag, bounds));
+                self.check("lag of a group in a partition", &subject, lag, period.spans_lag(lag, bounds));
             }
             if let Some(age) = partition.age {
                 let is_true = self.was_age(&detail.name, self.now().partition_id(&partition.name), age);
@@ -253,12 +255,19 @@ impl Judge<'_> {
 
     /// Whether at least so many records wait for a commit in the partitions that a group reads.
     pub(super) fn has_waiting_records(&self, name: &str, records: u64) -> bool {
+        // During a rebalance no member owns a partition, and its records still wait.
+        let assigned: BTreeSet<PartitionId> = self
+            .ever()
+            .samples()
+            .filter_map(|one| one.groups.get(name))
+            .flat_map(|one| one.assigned.iter().copied())
+            .collect();
         let waiting = |truth: &Truth, group: &GroupTruth| -> i64 {
             let lag = |id: &PartitionId| {
                 let position = group.positions.get(id).map_or(0, |position| *position.start());
                 truth.high_watermark(*id).map_or(0, |end| (end.end() - position).max(0))
             };
-            let uncommitted = group.assigned.iter().filter(|id| !group.positions.contains_key(id));
+            let uncommitted = assigned.iter().filter(|id| !group.positions.contains_key(id));
             group.positions.keys().chain(uncommitted).map(lag).sum()
         };
         let has_enough = |truth: &Truth| truth.group_is(name, |group| waiting(truth, group) >= records.cast_signed());

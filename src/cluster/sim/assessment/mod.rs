@@ -29,6 +29,7 @@ use history::RunHistory;
 use judge::{Judge, Tolerances, Verdicts};
 use kafkarium_base::prng::Prng;
 use kafkarium_command::parse_line;
+use kafkarium_engine::group::OFFSETS_TOPIC;
 use kafkarium_engine::observe::{EventKind, GroupCoordinatorEvent};
 use kafkarium_observer::rules::InvariantViolation;
 use kafkarium_protocol::ids::BrokerId;
@@ -241,7 +242,8 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         };
 
         // Something can begin and end between two views.
-        let has_changed = state_revision(self.timeline.world()) != before;
+        let has_changed = state_revision(self.timeline.world()) != before
+            || outcome.events.iter().any(|event| commits_offsets(self.timeline.world(), &event.kind));
         self.observe(&outcome, has_changed || outcome.events.iter().any(|event| changes_truth(&event.kind)));
         true
     }
@@ -297,6 +299,12 @@ fn state_revision(world: &World) -> [u64; 4] {
         brokers().map(|broker| broker.metadata_image().end_offset.unsigned_abs()).max().unwrap_or(0),
         brokers().filter(|broker| broker.serves_clients()).count() as u64,
     ]
+}
+
+/// Whether an event completes the commit of a group's offsets. The next commit can replace them before the next view.
+fn commits_offsets(world: &World, event: &EventKind) -> bool {
+    let EventKind::HighWatermark { partition, .. } = event else { return false };
+    truth::newest_metadata(world).is_some_and(|image| image.topic_ids.get(OFFSETS_TOPIC) == Some(&partition.topic))
 }
 
 /// Whether an event changes more than the samples at each view would show.

@@ -10,7 +10,7 @@ use super::history::{LagBounds, Period};
 use super::judge::{Judge, is_true_count};
 use super::truth::{PartitionTruth, Truth};
 use crate::world::SimProcessState;
-use kafkarium_engine::observe::{EventKind, ReplicaRole};
+use kafkarium_engine::observe::{EventKind, ReplicaRole, ReplicaStateReport};
 use kafkarium_faults::BrokerExit;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
@@ -206,7 +206,12 @@ impl Judge<'_> {
 
     /// Without a leader, the screens show the last known high watermark.
     fn judge_high_watermark(&mut self, name: &PartitionName, shown: Option<i64>, is_old: bool) {
-        let is_known = |one: PartitionTruth<'_>| !is_leaderless(one) && one.leader_state().is_some();
+        // A new leader tells clients no high watermark until it has reached the start of its epoch (KIP-207).
+        let is_hosted = self.tolerances.is_hosted;
+        let is_readable = |leader: &ReplicaStateReport| {
+            is_hosted || leader.epochs.last().is_none_or(|(_, start)| *start <= leader.high_watermark)
+        };
+        let is_known = |one: PartitionTruth<'_>| !is_leaderless(one) && one.leader_state().is_some_and(is_readable);
         self.require("missing high watermark", name, shown.is_some(), |truth| truth.must_be(name, is_known));
         let Some(shown) = shown else { return };
 
@@ -313,7 +318,13 @@ fn lag_bounds(partition: PartitionTruth<'_>, broker: BrokerId, is_hosted: bool) 
     };
     let shared = partition.shared_end(broker)?;
 
-    // A client cannot read the epochs of a follower, and compares only the log ends.
-    let highest = if is_hosted { *shared.end() } else { partition.replica(broker)?.log_end };
-    Some(LagBounds { position: *shared.start()..=highest, end: end..=end })
+    // The epochs of a log are known only to a hosted console, and only once its leader runs. Otherwise the log ends are compared.
+    let knows_epochs = is_hosted && partition.leader_state().is_some();
+    let own_end = partition.replica(broker)?.log_end;
+    let highest = if knows_epochs { *shared.end() } else { own_end };
+
+    // A client cannot read the log of a broker that is down, so without a leader its lag is a lower bound.
+    let is_end_readable = is_hosted || partition.observable_leader().is_some();
+    let least_end = if is_end_readable { end } else { own_end.min(end) };
+    Some(LagBounds { position: *shared.start()..=highest, end: least_end..=end })
 }

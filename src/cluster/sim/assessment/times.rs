@@ -8,7 +8,7 @@ use super::judge::Judge;
 use super::replicas::is_silent;
 use super::truth::Truth;
 use crate::world::SimProcessState;
-use kafkarium_engine::observe::{EventKind, QuorumRole};
+use kafkarium_engine::observe::{EventKind, GroupCoordinatorEvent, QuorumRole};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{ClusterView, PartitionName, TimelineEvent, TimelineEventKind as Kind};
 use std::ops::RangeInclusive;
@@ -114,6 +114,10 @@ impl Judge<'_> {
             // A group is also said to be stable or empty since the console first saw it.
             Kind::GroupStable => {
                 then.any(|truth| truth.groups.values().any(|group| group.is_stable || group.members == 0))
+                    || self.history.events.iter().any(|event| {
+                        shown.time_ms.contains(&event.at_ms)
+                            && matches!(event.kind, EventKind::Group(GroupCoordinatorEvent::Stable { .. }))
+                    })
             }
             Kind::BrokerDied => has_exit(),
             Kind::BrokerStopped => has_exit() || node_was(&|truth, id| truth.nodes[&id].is_stopping),

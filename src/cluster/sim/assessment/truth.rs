@@ -29,8 +29,10 @@ use std::sync::Arc;
 
 /// A decision of the controller counts for this long before it is committed, in milliseconds.
 const UNCOMMITTED_DECISION_MS: u64 = 1_000;
+/// A hosted broker reports new metadata within this time, unless it ends first, in milliseconds.
+const REPORT_DELAY_MS: u64 = 200;
 /// How many earlier versions of the metadata a console may be left with when the quorum fails.
-const EARLIER_IMAGES_MAX: usize = 4;
+const EARLIER_IMAGES_MAX: usize = 8;
 
 /// The cluster at one moment.
 #[derive(Debug)]
@@ -45,6 +47,8 @@ pub(super) struct Truth {
     links: BTreeMap<[BrokerId; 2], bool>,
     /// The committed metadata first. While no console can get that, the older versions that processes have or had follow.
     images: Vec<Arc<MetadataImage>>,
+    /// The committed versions of the last [`REPORT_DELAY_MS`], each with the time at which the next one replaced it.
+    replaced_images: Vec<(u64, Arc<MetadataImage>)>,
     /// The leaders that a controller has just chosen, and that the metadata does not have yet.
     decided_leaders: BTreeMap<PartitionId, Option<BrokerId>>,
     replicas: BTreeMap<PartitionId, BTreeMap<BrokerId, ReplicaTruth>>,
@@ -337,6 +341,7 @@ impl Truth {
             controller: controllers.max_by_key(|(_, broker)| broker.quorum().epoch()).map(|(id, _)| id),
             links: read_links(world),
             images: newest.into_iter().cloned().collect(),
+            replaced_images: Vec::new(),
             decided_leaders: BTreeMap::new(),
             replicas: BTreeMap::new(),
             high_watermarks: BTreeMap::new(),
@@ -347,9 +352,22 @@ impl Truth {
         };
         let Some(image) = newest else { return truth };
 
+        let replaced = earlier_images
+            .first()
+            .filter(|earlier| earlier.end_offset < image.end_offset)
+            .map(|earlier| (truth.at_ms, Arc::clone(earlier)));
+        let recent = previous
+            .iter()
+            .flat_map(|previous| &previous.replaced_images)
+            .filter(|(at_ms, _)| truth.at_ms <= at_ms + REPORT_DELAY_MS);
+        truth.replaced_images = recent.cloned().chain(replaced).collect();
+
         if !truth.reaches_controller() {
             let of_processes = running(world).filter(|(_, broker)| broker.serves_clients());
-            let earlier = earlier_images.iter().take(EARLIER_IMAGES_MAX);
+            let earlier = earlier_images
+                .iter()
+                .take(EARLIER_IMAGES_MAX)
+                .chain(truth.replaced_images.iter().map(|(_, image)| image));
             truth.images.extend(of_processes.map(|(_, broker)| broker.metadata_image()).chain(earlier).cloned());
             truth.images.sort_by_key(|image| Reverse(image.end_offset));
             truth.images.dedup_by_key(|image| image.end_offset);

@@ -167,7 +167,7 @@ pub(crate) struct ObservedTransactionalId {
     pub(crate) is_open: bool,
     /// Its result is decided.
     is_ending: bool,
-    /// When it began, by its coordinator's wall clock, in milliseconds since 1970.
+    /// When it began, by its coordinator's wall clock, in milliseconds since 1970. Negative until an attached cluster has described it.
     started_at_ms: i64,
     /// The transaction timeout, in milliseconds.
     timeout_ms: u64,
@@ -178,9 +178,14 @@ pub(crate) struct ObservedTransactionalId {
 }
 
 impl ObservedTransactionalId {
+    /// How long its transaction has been open, in milliseconds; `None` if that is unknown.
+    fn open_ms(&self, wall_ms: i64) -> Option<u64> {
+        u64::try_from(wall_ms.saturating_sub(self.started_at_ms)).ok().filter(|_| self.started_at_ms >= 0)
+    }
+
     fn to_transaction_row(&self, coordinator: BrokerId, wall_ms: i64) -> TransactionRow {
         let open = self.is_open.then(|| OpenTransaction {
-            for_ms: u64::try_from(wall_ms.saturating_sub(self.started_at_ms)).unwrap_or(0),
+            for_ms: self.open_ms(wall_ms).unwrap_or(0),
             timeout_ms: self.timeout_ms,
             partitions: self.partitions,
             is_ending: self.is_ending,
@@ -311,8 +316,7 @@ impl CoordinatorSnapshots {
     /// The oldest of the transactions that have been open for long.
     pub(crate) fn long_transaction(&self, liveness: &LivenessByBroker, wall_ms: i64) -> Option<LongTransaction> {
         let is_long = |one: &ObservedTransactionalId| {
-            let open_ms = u64::try_from(wall_ms.saturating_sub(one.started_at_ms)).unwrap_or(0);
-            one.is_open && !one.is_ending && open_ms >= LONG_TRANSACTION_MS
+            one.is_open && !one.is_ending && one.open_ms(wall_ms) >= Some(LONG_TRANSACTION_MS)
         };
         let long = || self.transactions_with_coordinator(liveness).filter(|(_, one)| is_long(one));
 
@@ -358,7 +362,7 @@ impl CoordinatorSnapshots {
         let open = self.transactions(liveness).filter(|one| one.open_in.contains(&partition));
         let oldest = open.min_by_key(|one| one.started_at_ms)?;
 
-        let open_for_ms = u64::try_from(wall_ms.saturating_sub(oldest.started_at_ms)).ok()?;
+        let open_for_ms = oldest.open_ms(wall_ms)?;
         Some((Arc::clone(&oldest.id), open_for_ms))
     }
 }
@@ -367,7 +371,7 @@ impl CoordinatorSnapshots {
 /// not jump.
 fn sort_and_truncate_transactions(all: &mut Vec<(BrokerId, &ObservedTransactionalId)>, count: usize, wall_ms: i64) {
     let since = |one: &ObservedTransactionalId| {
-        let is_long_open = one.is_open && wall_ms.saturating_sub(one.started_at_ms) >= LONG_OPEN_MS;
+        let is_long_open = one.is_open && one.open_ms(wall_ms) >= Some(LONG_OPEN_MS.cast_unsigned());
         if is_long_open { one.started_at_ms } else { i64::MAX }
     };
     let order = |(_, one): &(BrokerId, &ObservedTransactionalId), (_, other): &(BrokerId, &ObservedTransactionalId)| {

@@ -31,6 +31,8 @@ impl Observer {
     /// Records that a broker that is down has got an empty disk.
     pub fn record_disk_replacement(&mut self, broker: BrokerId) -> CausalEventId {
         self.brokers.record_disk_replacement(broker, self.timeline.now_ms());
+        self.clear_replicas(broker);
+
         let text = format!("broker {broker}'s disk replaced");
         self.record_fault_event(FaultCategory::DiskFault, text, &[broker], Vec::new())
     }

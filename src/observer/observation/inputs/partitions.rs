@@ -32,6 +32,13 @@ impl Observer {
         }
     }
 
+    /// Empties the logs of a broker whose disk was replaced.
+    pub(crate) fn clear_replicas(&mut self, broker: BrokerId) {
+        for id in self.partition_ids() {
+            self.update_partition(id, |partition| partition.clear_replica(broker));
+        }
+    }
+
     /// Changes a partition, and updates what depends on it.
     pub(in crate::observation) fn update_partition<T>(
         &mut self,

@@ -218,6 +218,9 @@ impl ObservedPartition {
             state
         };
         let deposed = self.set_leader(at_ms, state.leader, state.leader_epoch);
+        // A replica that a later reassignment adds again starts with an empty log.
+        self.replica_reports
+            .retain(|report| state.replicas.contains(&report.broker) || !self.state.replicas.contains(&report.broker));
         self.state = Arc::new(state);
         deposed
     }
@@ -379,6 +382,12 @@ impl ObservedPartition {
         report.log_start = log_start;
         report.log_end = log_end;
         report.persisted_end = report.persisted_end.min(log_end);
+    }
+
+    /// Notes that a broker has lost its log together with its disk. `None` if it had reported none.
+    pub(crate) fn clear_replica(&mut self, broker: BrokerId) -> Option<()> {
+        let empty = ObservedReplica::from_store(broker, self.state.leader_epoch, 0, 0);
+        self.replica_report_mut(broker).map(|report| *report = empty)
     }
 
     /// Notes that a broker has taken over as the leader, with this log end.
