@@ -96,6 +96,22 @@ impl Diagnoser<'_> {
     pub(in crate::observation) fn group_summaries(&self, count: usize, known: &[GroupLagDiagnosis]) -> GroupSummaries {
         let mut groups = self.groups.summaries(count, self.time.at_ms, &self.clients.group_lookups());
 
+        // A group that cannot read one of its partitions does not keep up, even before its lag has a trend.
+        let has_leaderless = self.partitions.health_counts().no_leader > 0;
+        for group in groups
+            .rows
+            .iter_mut()
+            .take(CANDIDATES_MAX)
+            .filter(|group| has_leaderless && group.trend == GroupLagTrend::KeepsUp)
+        {
+            if self
+                .diagnose_lag(&group.row.name)
+                .is_some_and(|lagging| lagging.diagnosis.cause == DiagnosisCause::NoLeader)
+            {
+                group.trend = GroupLagTrend::Behind;
+            }
+        }
+
         // Between two rare commits, the fetches show better how far a group is.
         for group in groups.rows.iter_mut().filter(|group| group.age.map(RecordAge::ms) > Some(COMMIT_DELAY_MS)) {
             if matches!(group.trend, GroupLagTrend::KeepsUp | GroupLagTrend::AwaitsCommit)
