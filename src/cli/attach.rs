@@ -54,7 +54,8 @@ pub(crate) struct AttachArgs {
     /// Allow commands that change the cluster [default: only if clusters.toml has read-only = false]
     #[arg(long, help_heading = "Connection")]
     operate: bool,
-    /// The shell command that stops and starts nodes, for `kill` and the other faults: {verb} is kill, stop, suspend, resume or start, and {id} is the node; with {peer} it also gets cut and heal
+    /// The shell command that stops and starts nodes, for `kill` and the other faults: {verb} is kill, stop, suspend, resume or start,
+    /// and {id} is the node; with {peer} it also gets cut and heal
     #[arg(long, value_name = "COMMAND", help_heading = "Connection")]
     node_command: Option<NodeCommand>,
     #[command(flatten)]

@@ -72,7 +72,8 @@ pub(crate) struct PlayLessonArgs {
     /// Play on an existing cluster, such as Apache Kafka: only lessons that can run there, with topics of their own
     #[arg(long, conflicts_with_all = ["live", "update", "course", "screenshots", "sandbox", "seed", "seeds", "size"])]
     attached: bool,
-    /// With --attached, the shell command that stops and starts nodes: {verb} is kill, stop, suspend, resume or start, and {id} is the node; with {peer} it also gets cut and heal
+    /// With --attached, the shell command that stops and starts nodes: {verb} is kill, stop, suspend, resume or start,
+    /// and {id} is the node; with {peer} it also gets cut and heal
     #[arg(long, value_name = "COMMAND", requires = "attached")]
     node_command: Option<NodeCommand>,
     #[command(flatten)]

@@ -21,7 +21,7 @@ Other pages explain these:
 | term | meaning | page |
 |---|---|---|
 | ACL | A rule that allows or denies a user an operation on a topic, a group or the cluster. | [Access](access.md) |
-| acknowledged | The broker has told the producer that a record is written. `acks` decides when it does that. | [Replication](replication.md#the-high-watermark) |
+| acknowledged | The broker has told the producer that a record is written. | [Replication](replication.md#the-high-watermark) |
 | acks=0, acks=1 | The producer does not wait at all, or only until the leader has the record. | [Replication](replication.md#the-high-watermark) |
 | headline | The sentence at the top of the console, about the cluster's worst problem. | [Console](console.md#the-first-screen) |
 | KRaft | Kafka's way to keep its metadata in a quorum of its own nodes, in place of ZooKeeper. | [Controllers](controllers.md) |

@@ -1,9 +1,9 @@
-//! A producer. It is idempotent with `acks=all`, has by default one request in flight per broker, and repeats batches until they are acknowledged or have timed
-//! out. It reports the result of every record.
+//! A producer. It is idempotent with `acks=all`, and repeats batches until they are acknowledged or have timed out. It reports the result of
+//! every record.
 //!
-//! By default, records of a partition keep their order: a batch is sent only after the previous one was acknowledged or has timed out. The result of a batch that
-//! has timed out is unknown, so an idempotent producer continues with its next epoch, in which the sequence numbers start at 0 (KIP-360,
-//! `TransactionManager.bumpIdempotentProducerEpoch`).
+//! Unless `pipelining` is used, records of a partition keep their order: a batch is sent only after the previous one was acknowledged or has timed
+//! out. The result of a batch that has timed out is unknown, so an idempotent producer continues with its next epoch, in which the sequence numbers
+//! start at 0 (KIP-360, `TransactionManager.bumpIdempotentProducerEpoch`).
 
 mod out_of_order;
 mod pipelining;

@@ -8,7 +8,9 @@
 
 use crate::{LessonHost, is_same_output};
 use kafkarium_attached::{AttachedCluster, NodeCommand, unsupported_reason};
-use kafkarium_command::predicate::{ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric, PredicateResult};
+use kafkarium_command::predicate::{
+    ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric, PredicateResult,
+};
 use kafkarium_command::{BrokerSelector, LinkFaultCommand};
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand, ProduceOrStopCommand, Reply, TopicCommand, parse_line};
 use kafkarium_protocol::error::ErrorCode;
@@ -29,6 +31,8 @@ const TRANSIENT_STATES: [&str; 4] = ["PreparingRebalance", "CompletingRebalance"
 const NOT_FOUND_ERRORS: [ErrorCode; 3] =
     [ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicId, ErrorCode::GroupIdNotFound];
 
+/// The topic in which Kafka keeps the offsets of groups.
+const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The pause before a command is repeated.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -95,18 +99,26 @@ impl AttachedLessonHost {
     pub fn new(cluster: AttachedCluster, lesson: &Lesson) -> Result<AttachedLessonHost, String> {
         let mut topics = BTreeSet::new();
         let mut groups = BTreeSet::new();
+        let mut counts_partitions = false;
         for line in lesson.command_lines() {
             let LessonScriptAction::Command(command) = &line.action else { continue };
             match &**command {
                 Command::Topic(TopicCommand::Create { name, .. }) => _ = topics.insert(name.clone()),
                 Command::Consume(ConsumeCommand::Records(consume)) => groups.extend(consume.membership.group.clone()),
                 Command::Consume(ConsumeCommand::Join(join)) => groups.extend(join.consume.membership.group.clone()),
+                Command::Wait { predicate, .. } | Command::Expect { predicate } => {
+                    counts_partitions |= is_exact_partition_count(predicate)
+                }
                 _ => {}
             }
         }
         if let Some(name) = topics.iter().find(|name| cluster.has_topic(name)) {
             return Err(format!("the cluster has a topic {name} already"));
         }
+        if counts_partitions && cluster.has_topic(OFFSETS_TOPIC) {
+            return Err("it counts all partitions, so it needs a cluster that no consumer group has used".to_owned());
+        }
+
         Ok(AttachedLessonHost {
             cluster,
             started_at: Instant::now(),
@@ -194,6 +206,18 @@ fn with_attached_timeouts(mut command: Command) -> Command {
     command
 }
 
+/// Whether a condition expects a certain number of partitions with a problem, which other topics would change.
+fn is_exact_partition_count(predicate: &ClusterPredicate) -> bool {
+    matches!(
+        predicate,
+        ClusterPredicate::ClusterMetric {
+            count: ClusterMetric::UnderReplicated | ClusterMetric::Leaderless,
+            comparison: ComparisonOp::Equal,
+            value: 1..
+        }
+    )
+}
+
 /// The same, for any number of records.
 fn with_any_record_count(predicate: &ClusterPredicate) -> ClusterPredicate {
     let mut predicate = predicate.clone();
@@ -274,6 +298,24 @@ impl LessonHost for AttachedLessonHost {
     }
 
     fn check_predicate(&mut self, condition: &ClusterPredicate) -> PredicateResult {
+        // Only the leader tells a client its high watermark, so a claim about another replica's is not compared.
+        if let ClusterPredicate::PartitionMetric {
+            metric: PartitionMetric::HighWatermark,
+            partition,
+            on: broker @ Some(_),
+            ..
+        } = condition
+        {
+            let is_other = self.check_predicate(&ClusterPredicate::Leader {
+                partition: partition.clone(),
+                negated: true,
+                broker: *broker,
+            });
+            if is_other.holds {
+                return is_other;
+            }
+        }
+
         let predicate = if self.has_load { with_any_record_count(condition) } else { condition.clone() };
         match self.cluster.execute_command(Command::Expect { predicate }) {
             Reply::Done { text, .. } => {

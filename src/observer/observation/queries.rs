@@ -110,6 +110,15 @@ impl ClusterPredicateValueSource for Observer {
     }
 
     fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64> {
+        // Only the leader tells a client its high watermark.
+        if self.host.is_attached()
+            && metric == PartitionMetric::HighWatermark
+            && on.is_some()
+            && on != self.leader(partition)?
+        {
+            return None;
+        }
+
         let known = self.partitions.find(partition)?;
         let replica = || known.replica_report(on.or_else(|| known.reachable_leader(self.brokers.liveness()))?);
         match (metric, on) {
