@@ -49,7 +49,7 @@ fn a_whole_lesson_by_keys_in_a_terminal() {
     terminal.keys("c\r");
     terminal.wait_for_text("0 of 1 right");
     terminal.keys("\x1b[D");
-    terminal.wait_until("the question again", |terminal| !terminal.text().contains("predicted"));
+    terminal.wait_until("the question again", |terminal| !terminal.text().contains("0 of 1 right"));
     terminal.keys("b\r");
     terminal.wait_for_text("1 of 1 right");
     // Look around, go back in time, and return to where the lesson was.

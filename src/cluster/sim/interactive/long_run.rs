@@ -66,10 +66,11 @@ mod tests {
         let mut sim = InteractiveSim::new_paused(SimRun::interactive(1, 3), 1);
         sim.shows_long_runs = true;
 
+        let end = sim.timeline().now().plus_millis(60_000);
         sim.submit_command("run 1m");
         assert!(sim.advance(Duration::ZERO) && sim.take_replies().is_empty());
         while sim.advance(Duration::ZERO) {}
-        assert_eq!((sim.timeline().now().as_millis(), sim.take_replies().len(), sim.is_paused()), (60_000, 1, true));
+        assert_eq!((sim.timeline().now(), sim.take_replies().len(), sim.is_paused()), (end, 1, true));
 
         sim.submit_command("run 10h");
         sim.advance(Duration::ZERO);
