@@ -13,6 +13,7 @@ use kafkarium_tui::driver::execute_on_backend;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::screens::learn::is_echo;
 use kafkarium_tui::screens::learn::lesson_panes;
 use kafkarium_tui::screens::learn::text::RenderedLesson;
 use kafkarium_tui::screens::learn::votes::QuizVotes;
@@ -167,7 +168,9 @@ struct SceneText {
 
 /// The rows of a lesson's text, without its current state.
 fn text_rows(lesson: &LessonView, width: u16) -> Vec<String> {
-    let lesson = LessonView { state: LessonState::Waiting, ..lesson.clone() };
+    // The echo of a command gives way to the explanation.
+    let pages = lesson.pages.iter().filter(|page| !is_echo(lesson, page)).cloned().collect();
+    let lesson = LessonView { state: LessonState::Waiting, pages, ..lesson.clone() };
     let rows = RenderedLesson::new(&lesson, &Theme::new(ThemeName::Dark), width).rows;
     let texts = rows.iter().map(|row| row.iter().map(|(text, _)| &**text).collect::<String>().trim().to_owned());
     texts.filter(|text| !text.is_empty()).collect()

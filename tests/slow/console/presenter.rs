@@ -5,8 +5,9 @@ use crate::support::{on_all_cores, sample};
 use font8x8::{BASIC_FONTS, UnicodeFonts};
 use kafkarium_lessons::lessons;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium_tui::model::Screen;
+use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::Msg;
+use kafkarium_tui::screens::learn::visible_prose;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::lesson_model::ShownLessonPart;
@@ -25,15 +26,13 @@ fn has_large_word(screen: &str, word: &str) -> bool {
     })
 }
 
-/// The last question with its choices, or the first sentence of the last paragraph.
-fn expected_text(lesson: &LessonView) -> Option<String> {
+/// The question with its answers, or the sentence that stands for the page.
+fn expected_text(model: &Model, lesson: &LessonView) -> Option<String> {
     lesson.pages.iter().rev().find_map(|page| match &page.part {
         ShownLessonPart::Question(question) => {
             Some(question.choices.iter().fold(question.text.clone(), |text, choice| text + " " + &choice.text))
         }
-        ShownLessonPart::Text(paragraph) => {
-            paragraph.text().replace(['?', '!'], ".").split(". ").next().map(str::to_owned)
-        }
+        ShownLessonPart::Text(_) => visible_prose(model).pop(),
         _ => None,
     })
 }
@@ -46,7 +45,9 @@ fn page_down_presents_each_lesson_in_whole_sentences() {
         reader.model.is_presenting = true;
         for _ in 0..1000 {
             let lesson = reader.model.view.lesson.clone().expect("a lesson");
-            if let Some(text) = expected_text(&lesson).filter(|_| !matches!(lesson.state, LessonState::Running(_))) {
+            if let Some(text) =
+                expected_text(&reader.model, &lesson).filter(|_| !matches!(lesson.state, LessonState::Running(_)))
+            {
                 for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
                     reader.model.area = Rect::new(0, 0, columns, rows);
                     let screen = screenshot::to_text(&reader.buffer());

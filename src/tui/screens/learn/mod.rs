@@ -17,7 +17,7 @@ pub use view::{
 };
 
 pub(crate) use update::open_lesson;
-pub use update::visible_prose;
+pub use update::{is_echo, visible_prose};
 pub(crate) use view::{draw_headline, layout_below_title, layout_for_lesson};
 
 use super::{ScreenSpec, wire};

@@ -50,6 +50,18 @@ fn awaits_answer(lesson: &LessonView) -> bool {
     lesson.state == LessonState::Asking && !lesson.is_away
 }
 
+/// Whether a page only shows that a command has run. An output that the lesson spells out belongs to its text.
+pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
+    match &page.part {
+        ShownLessonPart::Command { line, .. } => {
+            let mut with_output = lesson.lesson.command_blocks().filter(|block| block.expected.is_some());
+            !with_output.any(|block| block.lines.last().is_some_and(|last| last.number == line.number))
+        }
+        ShownLessonPart::LessonScene(_) => true,
+        ShownLessonPart::Text(_) | ShownLessonPart::Question(_) => false,
+    }
+}
+
 /// Selects an answer, and scrolls so that the reader sees it.
 fn choose_answer(model: &mut Model, lesson: &LessonView, choice: usize) -> Vec<Cmd> {
     if let Some((text, _)) = render_lesson(model, lesson).filter(|_| !shows_choices(model, lesson)) {
@@ -340,12 +352,11 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     }
     let Some((text, height)) = render_lesson(model, lesson) else { return };
 
-    // If the new rows do not fit, the explanation comes first, and the commands before it are scrolled out.
+    // If the new rows do not fit, the explanation comes first, and the echo of the commands before it is scrolled out.
     let unread = model.learn.first_unread_page;
-    let is_prose = |page: &LessonPage| matches!(page.part, ShownLessonPart::Text(_) | ShownLessonPart::Question(_));
-    let first_prose = lesson.pages.iter().skip(unread).position(is_prose);
-    // Commands alone scroll like a terminal, so that the newest one is visible.
-    let first_new = first_prose.map_or(text.rows.len(), |index| text.pages[unread + index]);
+    let first_to_read = lesson.pages.iter().skip(unread).position(|page| !is_echo(lesson, page));
+    // Echoes alone scroll like a terminal, so that the newest one is visible.
+    let first_new = first_to_read.map_or(text.rows.len(), |index| text.pages[unread + index]);
     model.learn.scroll = text.rows.len().saturating_sub(height).min(first_new);
 }
 
