@@ -321,7 +321,7 @@ impl Finding {
 
 fn quorum_reason(election: Option<&QuorumOutage>) -> String {
     match election {
-        None => "The quorum has lost its majority, or the brokers do not reach its leader.".to_owned(),
+        None => "The quorum has too few voters, or the brokers do not reach its leader.".to_owned(),
         Some(QuorumOutage { up: 0, voters: 1, .. }) => "The only voter of the quorum is down.".to_owned(),
         Some(QuorumOutage { up, voters, needed, .. }) if up < needed => {
             format!("The quorum needs a majority of {needed}, and has {up} of its {voters} voters.")

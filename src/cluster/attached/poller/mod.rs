@@ -605,8 +605,18 @@ impl ClusterPoller {
             ]);
         }
         let is_free = |kind: &AttachedClusterPollKind| !self.in_flight.values().any(|pending| pending.kind == *kind);
+        // Comparing very many brokers would use up the budget, so it comes after all other first requests.
+        let is_large = self.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX;
+        let is_deferred = |kind| {
+            is_large && matches!(kind, AttachedClusterPollKind::BrokerMetadata(broker) if self.remote.is_listed(broker))
+        };
         let due = |kind: AttachedClusterPollKind| {
-            (self.last_sent_ms.get(&kind).map_or(0, |at_ms| at_ms + self.period_ms(kind, view_ms)), kind)
+            (
+                self.last_sent_ms
+                    .get(&kind)
+                    .map_or(u64::from(is_deferred(kind)), |at_ms| at_ms + self.period_ms(kind, view_ms)),
+                kind,
+            )
         };
         let mut due_polls: Vec<(u64, AttachedClusterPollKind)> = kinds.into_iter().filter(is_free).map(due).collect();
         due_polls.sort();
