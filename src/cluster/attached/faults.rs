@@ -373,7 +373,7 @@ impl AttachedCluster {
             nodes.iter().partition(|id| self.inner.lock_state().is_responsive(**id));
         let mut lines = vec![format!("`restart {}` is done.", join_ids(nodes))];
         let mut await_isrs = |ids: &[BrokerId]| {
-            if !self.is_fully_replicated(ISR_TIMEOUT) {
+            if !self.wait_until_in_sync(ids) {
                 lines.push(format!(
                     "warning: after {}s, broker {} was not back in every ISR",
                     ISR_TIMEOUT.as_secs(),
@@ -389,20 +389,23 @@ impl AttachedCluster {
             }
         }
         for node in running {
-            // If another replica is missing, waiting for all of them would only time out.
-            let was_fully_replicated = self.is_fully_replicated(Duration::from_secs(1));
             self.change_processes(&[NodeAction::Stop(node)])?;
             self.change_processes(&[NodeAction::Start(node)])?;
-            if was_fully_replicated {
-                await_isrs(&[node]);
-            }
+            await_isrs(&[node]);
         }
         Ok(done_on(&lines.join("\n"), nodes))
     }
 
-    fn is_fully_replicated(&self, within: Duration) -> bool {
-        let predicate = "under-replicated = 0".parse().expect("a condition");
-        self.execute_command(Command::Wait { predicate, within }).is_success()
+    /// Waits until these brokers are in the ISR of each of their partitions, whatever other replicas are missing. Returns whether they are.
+    fn wait_until_in_sync(&self, brokers: &[BrokerId]) -> bool {
+        self.request_refresh();
+        self.wait_for_responses();
+
+        self.inner.wait_until(ISR_TIMEOUT, |observed| {
+            let mut partitions = observed.observer.metadata_image().partitions();
+            partitions
+                .all(|(.., state)| brokers.iter().all(|id| !state.replicas.contains(id) || state.isr.contains(id)))
+        })
     }
 
     fn recovery_action(&self, node: BrokerId) -> NodeAction {

@@ -13,6 +13,7 @@ use kafkarium_command::predicate::{
 };
 use kafkarium_command::{BrokerSelector, LinkFaultCommand};
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand, ProduceOrStopCommand, Reply, TopicCommand, parse_line};
+use kafkarium_engine::group::OFFSETS_TOPIC;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
 use std::collections::BTreeSet;
@@ -31,8 +32,6 @@ const TRANSIENT_STATES: [&str; 4] = ["PreparingRebalance", "CompletingRebalance"
 const NOT_FOUND_ERRORS: [ErrorCode; 3] =
     [ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicId, ErrorCode::GroupIdNotFound];
 
-/// The topic in which Kafka keeps the offsets of groups.
-const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The pause before a command is repeated.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -298,7 +297,7 @@ impl LessonHost for AttachedLessonHost {
     }
 
     fn check_predicate(&mut self, condition: &ClusterPredicate) -> PredicateResult {
-        // Only the leader tells a client its high watermark, so a claim about another replica's is not compared.
+        // Only the leader returns its high watermark to clients, so a claim about another replica's is not compared.
         if let ClusterPredicate::PartitionMetric {
             metric: PartitionMetric::HighWatermark,
             partition,

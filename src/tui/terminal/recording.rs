@@ -131,7 +131,12 @@ impl ScreenRecording {
 
         let encoder = if formats::is_svg(path) {
             // The user learns now, and not after the demo, that the file cannot be written.
+            let is_new = path.symlink_metadata().is_err();
             File::options().create(true).append(true).open(path).map_err(named)?;
+            // An SVG is written when the recording ends, and a kill before that must not leave an empty one.
+            if is_new {
+                std::fs::remove_file(path).map_err(named)?;
+            }
             RecordingEncoder::Svg(Box::new(SvgRecording {
                 animation: Animation::svg(),
                 started_ms: now_ms,

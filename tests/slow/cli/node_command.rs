@@ -88,6 +88,22 @@ fn a_node_command_runs_after_the_clusters_name_and_only_with_its_verbs() {
 }
 
 #[test]
+fn a_restart_waits_for_its_broker_although_another_replica_is_missing() {
+    let server = ServerProcess::start(&["--dedicated-controllers", "1"]);
+    let address = format!("127.0.0.1:{}", server.port(1));
+    server.ctl("topic create t --assignment 1:2:3");
+    server.ctl("wait isr t-0 = 1,2,3 --within 60s");
+    server.ctl("kill 3");
+    server.ctl("wait isr t-0 = 1,2 --within 60s");
+
+    let command = node_command(&server, "{verb} {id}");
+    let words = ["attach", "--plain", "--operate", "-b", &address, "--node-command", &command];
+    let lines = format!("wait alive = 2 --within 60s\nrestart 2\n{address}\nexpect isr t-0 = 1,2\n");
+    let (code, text) = run_with_stdin(server.folder(), &words, &lines);
+    assert!(code == Some(0) && !text.contains("warning"), "{text}");
+}
+
+#[test]
 fn a_node_command_that_fails_is_reported_and_the_console_continues() {
     let server = ServerProcess::start(&[]);
     let address = format!("127.0.0.1:{}", server.port(1));

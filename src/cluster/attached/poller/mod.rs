@@ -384,9 +384,11 @@ impl ClusterPoller {
             .and_then(|state| state.leader)
             .filter(|leader| self.responding.contains_key(leader));
         let (Some(leader), Some(polled_ms)) = (leader, self.remote.high_watermark_polled_ms(id)) else { return false };
+
+        // This runs for each partition in view, so the period is computed only for the few old ones.
         let period_ms =
-            self.base_period_ms(AttachedClusterPollKind::HighWatermarks(leader), self.view_period_ms(now_ms));
-        now_ms > polled_ms + AGE_MIN_MS.max(MISSED_POLLS * period_ms)
+            || self.base_period_ms(AttachedClusterPollKind::HighWatermarks(leader), self.view_period_ms(now_ms));
+        now_ms > polled_ms + AGE_MIN_MS && now_ms > polled_ms + MISSED_POLLS * period_ms()
     }
 
     /// The requests that can find the address of a broker that has replicas, and that the metadata omits.
