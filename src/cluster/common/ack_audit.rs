@@ -14,6 +14,7 @@ use kafka_protocol::messages::ProduceResponse;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
+use kafkarium_engine::controller::configs::topic_config;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::EventKind;
@@ -63,6 +64,11 @@ pub struct AckAuditPendingBatches {
 impl AckAuditPendingBatches {
     /// Handles an event of a leader that has this metadata.
     pub fn on_event(&mut self, event: &EventKind, image: &MetadataImage) {
+        // As a follower, it may have replaced the batches of its earlier leadership.
+        if let EventKind::BecameLeader { partition, .. } = event {
+            self.partitions.remove(partition);
+        }
+
         let EventKind::Appended { partition, first, last, crc, leader_epoch, .. } = event else { return };
         if self.partitions.len() > self.prune_above {
             self.partitions.retain(|id, _| image.partition(*id).is_some());
@@ -70,7 +76,7 @@ impl AckAuditPendingBatches {
         }
 
         let batches = self.partitions.entry(*partition).or_default();
-        // Later batches of an earlier leadership were truncated.
+        // A failed write leaves its offsets to the next one.
         while batches.back().is_some_and(|batch| batch.base_offset >= *first) {
             batches.pop_back();
         }
@@ -145,7 +151,7 @@ struct PartitionAckAudit {
     present: VecDeque<BatchOffsetsAndChecksum>,
     /// The batches that the leader lacks.
     missing: Vec<BatchOffsetsAndChecksum>,
-    /// The unchecked batches that the previous leader lacked. They stay lost if retention has passed their offsets.
+    /// The unchecked batches that the previous leader lacked. They stay lost if retention or compaction has passed their offsets.
     missing_before: BTreeSet<BatchOffsetsAndChecksum>,
     /// The lost batches that were evicted. No later leader is checked for them.
     evicted_loss: Option<EvictedLoss>,
@@ -198,7 +204,8 @@ impl PartitionAckAudit {
             let Some(fingerprint) = self.unchecked.pop_front() else { return };
             let was_missing = self.missing_before.remove(&fingerprint);
             match status {
-                AckedBatchStatus::Present => self.present.push_back(fingerprint),
+                AckedBatchStatus::Compacted if was_missing => self.missing.push(fingerprint),
+                AckedBatchStatus::Present | AckedBatchStatus::Compacted => self.present.push_back(fingerprint),
                 AckedBatchStatus::Missing => self.missing.push(fingerprint),
                 AckedBatchStatus::Expired => self.missing.extend(was_missing.then_some(fingerprint)),
             }
@@ -239,8 +246,10 @@ pub fn is_leader_change(event: &EventKind) -> bool {
 /// The result for a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum AckedBatchStatus {
-    /// The log has it, or what compaction has left of it.
+    /// The log has it.
     Present,
+    /// Compaction may have changed or removed it.
+    Compacted,
     Missing,
     /// It is below the log start offset.
     Expired,
@@ -426,9 +435,12 @@ impl AckAudit {
         let lost = topics.iter().find_map(|topic| {
             let LostOffsetRange { partition, first_offset, last_offset } = *topic.losses.first()?;
             let id = PartitionId::new(*image.topic_ids.get(&topic.topic)?, partition);
-            let acks = if self.partitions.get(&id)?.has_leader_acks { Acks::Leader } else { Acks::All };
+            let audit = self.partitions.get(&id)?;
+            let acks = if audit.has_leader_acks { Acks::Leader } else { Acks::All };
+            let leader_epoch =
+                audit.missing.iter().find(|batch| batch.base_offset == first_offset).map(|batch| batch.leader_epoch);
             let partition = TopicPartition::new(&topic.topic, partition);
-            Some(AckedRecordLoss { count, partition, first_offset, last_offset, acks })
+            Some(AckedRecordLoss { count, partition, first_offset, last_offset, acks, leader_epoch })
         });
 
         let report = LedgerReport {
@@ -477,11 +489,24 @@ fn audit_partition_log(
     let log = broker.replica_manager().partition_log(id)?;
     let statuses = find_batches(
         fingerprints,
-        log.start_offset()..progress.clean_end,
-        |offset| log.epoch_at(offset),
+        log.start_offset()..compacted_end(broker, id)?,
+        // A follower counts a gap in a compacted log to the epoch after it, so only the start of its own epoch is exact.
+        |offset| log.epoch_at(offset).filter(|epoch| *epoch == progress.leader_epoch),
         |from, visit| store.scan_headers(progress.log, from, visit).is_ok(),
     )?;
     Some(LeaderAckAuditReply { epoch: progress.leader_epoch, statuses })
+}
+
+/// The offset below which compaction may have removed batches from a leader's log. As a follower it may have fetched a log that was compacted
+/// further than it has cleaned its own.
+pub fn compacted_end(broker: &Broker, id: PartitionId) -> Option<i64> {
+    let image = broker.metadata_image();
+    let is_compacted =
+        topic_config(image, &broker.config().cluster, &image.topics.get(&id.topic)?.name).cleanup_compact;
+    match is_compacted {
+        true => Some(broker.replica_manager().partition_log(id)?.end_offset()),
+        false => Some(broker.leader_log_cleanup_progress(id)?.clean_end),
+    }
 }
 
 /// Looks for batches among the headers that `scan` visits from an offset on. `compacted` begins at the log start offset. Compaction may have
@@ -503,7 +528,7 @@ fn find_batches(
         let batch = fingerprints[*index];
         // A replica that has fetched a compacted log can lack the start of an epoch, so an earlier epoch proves nothing.
         let is_kept = compacted.contains(&batch.base_offset) && epoch_at(batch.base_offset) <= Some(batch.leader_epoch);
-        statuses[*index] = if is_kept { AckedBatchStatus::Present } else { AckedBatchStatus::Missing };
+        statuses[*index] = if is_kept { AckedBatchStatus::Compacted } else { AckedBatchStatus::Missing };
     }
 
     // Then one scan, in which each header is compared with the batches that begin up to its end.
@@ -572,6 +597,20 @@ mod tests {
             base_sequence: -1,
             crc: 7,
         }
+    }
+
+    #[test]
+    fn a_batch_of_an_earlier_leadership_is_not_taken_for_the_acknowledged_one() {
+        let partition = partition_of_topic(1);
+        let image = image_with(partition, 1);
+        let mut pending = AckAuditPendingBatches::default();
+        pending.on_event(&appended(partition, 0), &image);
+        pending
+            .on_event(&EventKind::BecameLeader { partition, leader_epoch: 2, log_end: 20, high_watermark: 0 }, &image);
+        pending.on_event(&appended(partition, 20), &image);
+
+        assert_eq!(pending.remove(partition, 0), None);
+        assert!(pending.remove(partition, 20).is_some());
     }
 
     fn statuses_of(
@@ -672,14 +711,14 @@ mod tests {
 
     #[test]
     fn in_a_compacted_log_only_another_epoch_or_the_log_end_proves_a_loss() {
-        use AckedBatchStatus::{Missing, Present};
+        use AckedBatchStatus::{Compacted, Missing};
         let of_epoch_1 =
             [0, 10, 20, 30, 40].map(|offset| BatchOffsetsAndChecksum { leader_epoch: 1, ..fingerprint(offset, 1) });
         let log = [batch_header(0, 2), BatchHeader { leader_epoch: 1, ..batch_header(20, 2) }];
         let epoch_at = |offset| [0, 0, 1, 2, 2].get(offset as usize / 10).copied();
         let statuses =
             find_batches(&of_epoch_1, 0..40, epoch_at, |_, visit| log.iter().try_for_each(visit).is_continue());
-        assert_eq!(statuses, Some(vec![Missing, Present, Present, Missing, Missing]));
+        assert_eq!(statuses, Some(vec![Missing, Compacted, Compacted, Missing, Missing]));
     }
 
     #[test]

@@ -74,6 +74,9 @@ pub struct AckedRecordLoss {
     pub last_offset: i64,
     /// The acks setting of the load that the first one belongs to.
     pub acks: Acks,
+    /// The leader epoch in which the first one was written. Only the host of a cluster knows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader_epoch: Option<i32>,
 }
 
 /// A number of records for each partition. Reports share it with their ledger.
@@ -401,7 +404,7 @@ impl Ledger {
                 offsets.fold((i64::MAX, i64::MIN), |(first, last), offset| (first.min(offset), last.max(offset)));
             let acks = self.loads.get(&tag.load).map_or(Acks::All, |load| load.acks);
             let count = self.counts.lost;
-            AckedRecordLoss { count, partition: partition.clone(), first_offset, last_offset, acks }
+            AckedRecordLoss { count, partition: partition.clone(), first_offset, last_offset, acks, leader_epoch: None }
         });
         let has_acks_1 = |tag: &&LedgerTag| self.loads.get(&tag.load).is_some_and(|load| load.acks == Acks::Leader);
         let lost_with_acks_1 = self.lost.keys().filter(has_acks_1).count() as u64;
