@@ -30,7 +30,7 @@ use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use crate::share::ShareCoordinators;
 use crate::share::leader::SharePartitionManager;
 use crate::share::shard::ShareStateRequestOrigin;
-use crate::share::snapshot::SharePartitionSnapshot;
+use crate::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use crate::share::state_client::ShareStateClient;
 use crate::telemetry::ClientMetricsManager;
 use crate::txn::markers::{PendingMarkerWrites, TxnMarkerRequester};
@@ -342,6 +342,7 @@ impl Broker {
             at: now,
             broker_epoch: self.lifecycle.broker_epoch(),
             is_fenced: self.is_fenced_or_starting(),
+            serves_clients: self.is_serving,
             is_shutting_down: self.lifecycle.is_shutting_down(),
             quorum: self.quorum.status(),
             sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveControllerDriver::broker_session_expiries),
@@ -379,6 +380,11 @@ impl Broker {
         let mut all = self.shares.snapshot(&self.image, &self.config.cluster);
         all.retain(|one| *one.group == *group);
         all
+    }
+
+    /// The progress of share groups that it has stored as their coordinator.
+    pub fn stored_share_progress(&self) -> Vec<SharePartitionProgressSnapshot> {
+        self.share_coordinators.stored_progress()
     }
 
     /// A copy with an authorizer that only allows what ACLs allow, to find out the responses to clients without rights.

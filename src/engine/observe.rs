@@ -289,6 +289,8 @@ pub struct BrokerSnapshot {
     pub broker_epoch: Option<i64>,
     /// Whether it is fenced, as far as it knows. After a start, it serves no client until its own metadata shows it as unfenced.
     pub is_fenced: bool,
+    /// Whether it has finished its start. It then keeps serving clients while it is fenced.
+    pub serves_clients: bool,
     /// Whether a controlled shutdown is in progress.
     pub is_shutting_down: bool,
     /// Its state in the quorum.

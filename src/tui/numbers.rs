@@ -28,6 +28,11 @@ pub(crate) fn format_lag(value: u64) -> String {
     if value < 1_000 { value.to_string() } else { format_with_scaled_unit(value, ["k", "M", "G", "T"]) }
 }
 
+/// A formatted number, with `≥` before it if it is only a lower bound.
+pub(crate) fn mark_lower_bound(number: String, is_lower_bound: bool) -> String {
+    if is_lower_bound { format!("≥ {number}") } else { number }
+}
+
 /// Bytes without a word, for narrow places: `0.9M`.
 pub(crate) fn format_bytes_narrow(value: u64) -> String {
     match value {

@@ -265,6 +265,8 @@ pub struct GroupLagDiagnosis {
     pub group: Arc<str>,
     /// In records.
     pub lag: u64,
+    /// The lag is from offsets that cannot be read now, because a coordinator or a leader is missing.
+    pub is_last_known: bool,
     /// The age of the oldest record that it has not committed; `None` if it is not known yet.
     pub behind_ms: Option<u64>,
     /// That record was already there when the observation began, so it may be much older.

@@ -80,6 +80,8 @@ pub struct GroupRow {
     pub members: Option<usize>,
     /// Records up to the high watermark that it has not read; `None` while no committed offset is known.
     pub lag: Option<u64>,
+    /// A partition has no leader that reports its high watermark, so `lag` counts up to the last known one.
+    pub is_lag_lower_bound: bool,
     /// Its last known lag, if that is too old for `lag`.
     pub stale_lag: Option<StaleLag>,
     /// A request for its lag has no response yet.
@@ -318,6 +320,8 @@ pub struct GroupPartitionView {
     pub committed: Option<i64>,
     /// The high watermark.
     pub end: Option<i64>,
+    /// No leader reports the high watermark, so `end` is the last known one.
+    pub is_end_last_known: bool,
     /// The member that reads it, by its index in [`GroupDetail::members`].
     pub owner: Option<usize>,
     /// The follower that this member reads it from, if it does not read from the leader (KIP-392).

@@ -48,6 +48,8 @@ pub struct HealthSummary {
     pub stale_leader: Option<StaleLeader>,
     /// The controller has decided on leaders, and the metadata does not have that yet.
     pub has_uncommitted_elections: bool,
+    /// No broker answers clients. One that is stopped during its start has never done so.
+    pub lacks_serving_broker: bool,
     /// There are no topics yet.
     pub no_topics: bool,
 }
@@ -85,6 +87,8 @@ pub struct BrokerCatchUpView {
     pub records: u64,
     /// Records that it truncated, because no other replica had them.
     pub truncated: u64,
+    /// One of these replicas has fetched records lately.
+    pub is_fetching: bool,
 }
 
 /// A partition in the headline.

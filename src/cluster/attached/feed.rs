@@ -109,7 +109,7 @@ impl PolledClusterEventEmitter {
         self.report_nodes(&poller.remote, observer);
         self.report_liveness(poller, observer);
         observer.set_unlimited_min_isr(poller.remote.has_unlimited_min_isr());
-        let is_correction = std::mem::take(&mut poller.remote.is_first_metadata_corrected);
+        let is_correction = std::mem::take(&mut poller.remote.is_metadata_corrected);
         let has_changed = self.report_metadata_if_new(poller, observer, now_ms, is_correction);
         self.report_controller_change(&poller.remote, observer, now_ms);
         for text in std::mem::take(&mut poller.remote.config_changes) {
@@ -281,8 +281,8 @@ impl PolledClusterEventEmitter {
         observer.apply_event(&BrokerEvent { id, cause, at, kind });
     }
 
-    /// Reports the events between the previous and the newest metadata, then the metadata. Returns whether it is new. `is_correction`: the
-    /// previous metadata was the first, and already outdated.
+    /// Reports the events between the previous and the newest metadata, then the metadata. Returns whether it is new. `is_correction`: they
+    /// only differ because they are from two brokers.
     fn report_metadata_if_new(
         &mut self,
         poller: &ClusterPoller,
@@ -404,7 +404,7 @@ impl PolledClusterEventEmitter {
             let cause = left.into_iter().find_map(|broker| self.unresponsive_event_id(broker));
             let isr = new.isr.clone();
             let elr = new.elr.clone();
-            let shrunk = new.isr.len() < old.isr.len();
+            let shrunk = old.isr.iter().any(|broker| !new.isr.contains(broker));
             self.emit_event(
                 observer,
                 CausalEventId::HOST,
@@ -421,13 +421,11 @@ impl PolledClusterEventEmitter {
     /// Reports a new controller.
     fn report_controller_change(&mut self, remote: &PolledClusterState, observer: &mut Observer, now_ms: u64) {
         let Some(quorum) = &remote.quorum else { return };
-        let now = quorum.leader.map(|leader| (leader, quorum.epoch));
-        let known = now.or(self.controller);
-        let before = std::mem::replace(&mut self.controller, known);
+        let Some(leader) = quorum.leader else { return };
+        let epoch = quorum.epoch;
+        let before = self.controller.replace((leader, epoch));
         let seen_ms = std::mem::replace(&mut self.controller_seen_ms, remote.controller_seen_ms);
-        if let (Some(before), Some((leader, epoch))) = (before, now)
-            && before != (leader, epoch)
-        {
+        if before.is_some_and(|before| before != (leader, epoch)) {
             observer.set_earliest_event_time(seen_ms.filter(|seen_ms| *seen_ms < now_ms));
             let from = QuorumRole::Follower;
             let to = QuorumRole::Leader;
@@ -484,6 +482,7 @@ impl PolledClusterEventEmitter {
             at: Instant::from_millis(now_ms),
             broker_epoch: Some(BROKER_EPOCH),
             is_fenced: false,
+            serves_clients: true,
             is_shutting_down: false,
             quorum: remote.quorum_node_status(broker),
             sessions: Vec::new(),

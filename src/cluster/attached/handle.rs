@@ -24,7 +24,8 @@ use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::GroupDetail;
 use kafkarium_view::{
     AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState, HostCapabilities, PartitionName,
-    ReplicaView, TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView, ViewRequest,
+    ReplicaSyncStatus, ReplicaView, TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView,
+    ViewRequest,
 };
 use kafkarium_workload::commands::WorkloadLauncher;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,6 +70,8 @@ pub(super) struct AttachedClusterPollStatus {
     pub(super) settings: BTreeMap<String, Arc<[TopicConfigRow]>>,
     /// Groups whose members are known.
     pub(super) described_groups: BTreeSet<Arc<str>>,
+    /// Those of them whose description is too old for the present.
+    outdated_groups: BTreeSet<Arc<str>>,
     /// Groups whose committed offsets are known, or that have none.
     pub(super) groups_with_offsets: BTreeSet<Arc<str>>,
     /// Every coordinator has listed its groups since groups came into view.
@@ -87,6 +90,8 @@ pub(super) struct AttachedClusterPollStatus {
     outdated_partitions: BTreeSet<PartitionId>,
     /// The partitions in view whose leader has not returned a high watermark lately.
     outdated_high_watermarks: BTreeSet<PartitionId>,
+    /// The replicas whose broker answers, and has refused the last request for their log end.
+    refused_log_ends: BTreeSet<(PartitionId, BrokerId)>,
     /// Topics in view whose log sizes are not known.
     unsized_topics: BTreeSet<String>,
     /// How many requests were sent.
@@ -388,8 +393,11 @@ impl AttachedObserverState {
         let scope = self.compute_poll_scope(now_ms);
         let remote = &poller.remote;
         let coverage = &mut self.coverage;
-        coverage.last_response_ms =
-            poller.responding.values().copied().chain(remote.metadata_ms).max().or(coverage.last_response_ms);
+
+        // The view stays old until a broker that answers again has also returned the metadata.
+        let responses =
+            poller.responding.iter().filter(|(id, _)| !remote.returning_brokers.contains(id)).map(|(_, at_ms)| *at_ms);
+        coverage.last_response_ms = responses.chain(remote.metadata_ms).chain(coverage.last_response_ms).max();
         coverage.request_count = poller.request_count;
         coverage.attached.is_loading = !poller.has_polled_scope(&scope);
         coverage.note_polled_partitions(&scope.partitions, &remote.image);
@@ -399,6 +407,12 @@ impl AttachedObserverState {
             .into_iter()
             .filter(|id| poller.is_high_watermark_outdated(*id, now_ms))
             .collect();
+        coverage.refused_log_ends = remote
+            .refused_log_ends
+            .iter()
+            .filter(|(_, broker)| poller.responding.contains_key(broker))
+            .copied()
+            .collect();
         coverage.attached.missing = remote.unavailable.values().cloned().collect();
         coverage.missing_rights.clone_from(&remote.missing_rights);
         coverage.attached.silent_from_start = self.feed.unresponsive_from_start.iter().copied().collect();
@@ -406,8 +420,10 @@ impl AttachedObserverState {
         let errors = if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
         coverage.attached.is_login_refused =
             errors.iter().any(|(_, error)| error.kind == ClientRequestErrorKind::Authentication);
-        coverage.attached.connection_errors =
-            errors.into_iter().map(|(address, error)| (address, error.message)).collect();
+        if !is_silent || !errors.is_empty() || remote.returning_brokers.is_empty() {
+            coverage.attached.connection_errors =
+                errors.into_iter().map(|(address, error)| (address, error.message)).collect();
+        }
         let is_known = |id: &_| poller.responding.contains_key(id) || poller.unresponsive.contains_key(id);
         let is_unavailable = |kind| remote.unavailable.contains_key(&kind);
         coverage.knows_quorum =
@@ -431,7 +447,9 @@ impl AttachedObserverState {
         coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
         coverage.settings.clone_from(&remote.settings);
         let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
-        coverage.described_groups = groups.map(|(name, _)| Arc::clone(name)).collect();
+        coverage.described_groups = groups.clone().map(|(name, _)| Arc::clone(name)).collect();
+        let outdated = groups.filter(|(_, group)| group.described_ms.is_some_and(|at_ms| at_ms + STALE_MS < now_ms));
+        coverage.outdated_groups = outdated.map(|(name, _)| Arc::clone(name)).collect();
         let groups = remote.groups.values().flatten();
         let groups = groups.filter(|(_, group)| group.offsets_ms.is_some() || !poller.can_fetch_offsets(group.kind));
         coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
@@ -608,31 +626,47 @@ impl AttachedObserverState {
         self.scope = scope;
     }
 
-    /// Removes the offsets of partitions that have come back into view: they are from the last time that those were shown.
+    /// Removes the offsets that their broker no longer returns, and those of partitions that have come back into view: they are from the
+    /// last time that those were shown.
     fn mask_outdated_offsets(&self, view: &mut ClusterView) {
         let image = self.observer.metadata_image();
-        let is_among = |name: &PartitionName, ids: &BTreeSet<PartitionId>| {
-            let id = image.topic_ids.get(&*name.topic).map(|topic| PartitionId::new(*topic, name.partition));
-            id.is_some_and(|id| ids.contains(&id))
+        let coverage = &self.coverage;
+        let id_of = |name: &PartitionName| {
+            image.topic_ids.get(&*name.topic).map(|topic| PartitionId::new(*topic, name.partition))
         };
-        let is_outdated = |name: &PartitionName| is_among(name, &self.coverage.outdated_partitions);
-        let lacks_high_watermark =
-            |name: &PartitionName| is_outdated(name) || is_among(name, &self.coverage.outdated_high_watermarks);
+        let lacks_high_watermark = |id: PartitionId| {
+            coverage.outdated_partitions.contains(&id) || coverage.outdated_high_watermarks.contains(&id)
+        };
+        let lacks_log_end = |id: PartitionId, broker: BrokerId| {
+            coverage.outdated_partitions.contains(&id) || coverage.refused_log_ends.contains(&(id, broker))
+        };
 
-        for row in view.rows.rows.iter_mut().filter(|row| lacks_high_watermark(&row.name)) {
-            row.high_watermark = None;
-            row.records_per_s = None;
-            for replica in row.replicas.iter_mut().filter(|_| is_outdated(&row.name)) {
-                *replica = ReplicaView { log_end: None, behind: 0, to_truncate: 0, ..*replica };
+        for row in &mut view.rows.rows {
+            let Some(id) = id_of(&row.name) else { continue };
+            if lacks_high_watermark(id) {
+                row.high_watermark = None;
+                row.records_per_s = None;
+            }
+            for replica in row.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker)) {
+                *replica = ReplicaView {
+                    role: without_progress(replica.role),
+                    log_end: None,
+                    behind: 0,
+                    to_truncate: 0,
+                    ..*replica
+                };
             }
         }
 
         let of_scene = view.scene.iter_mut().flat_map(|scene| &mut scene.partitions).map(|(partition, _)| partition);
-        let details = view.partition_detail.as_deref_mut().into_iter().chain(of_scene);
-        for detail in details.filter(|detail| lacks_high_watermark(&detail.name)) {
-            detail.high_watermark = None;
-            detail.records_per_s = None;
-            for replica in detail.replicas.iter_mut().filter(|_| is_outdated(&detail.name)) {
+        for detail in view.partition_detail.as_deref_mut().into_iter().chain(of_scene) {
+            let Some(id) = id_of(&detail.name) else { continue };
+            if lacks_high_watermark(id) {
+                detail.high_watermark = None;
+                detail.records_per_s = None;
+            }
+            for replica in detail.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker)) {
+                replica.role = without_progress(replica.role);
                 replica.log_end = None;
                 replica.behind = 0;
                 replica.diverges_at = None;
@@ -660,6 +694,9 @@ impl AttachedObserverState {
                 let lag = if has_offsets { self.observer.group_lag(&row.name) } else { AttachedGroupLag::Pending };
                 row.lag = if let AttachedGroupLag::Records(records) = lag { Some(records) } else { None };
                 row.stale_lag = self.observer.stale_group_lag(&row.name);
+                if row.state != GroupState::NoCoordinator && self.coverage.outdated_groups.contains(&row.name) {
+                    row.members = None;
+                }
                 row.is_lag_awaited =
                     lag == AttachedGroupLag::Pending && is_available && row.state != GroupState::NoCoordinator;
             }
@@ -695,6 +732,11 @@ impl AttachedObserverState {
             };
         }
     }
+}
+
+/// The status of a replica whose log end is too old to show that it fetches.
+fn without_progress(status: ReplicaSyncStatus) -> ReplicaSyncStatus {
+    if status == ReplicaSyncStatus::CatchingUp { ReplicaSyncStatus::OutOfSync } else { status }
 }
 
 /// Whether the ends of all logs can be requested every few seconds. In a larger cluster that would delay the rows in view.

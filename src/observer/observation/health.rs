@@ -95,7 +95,12 @@ impl<'a> HealthReader<'a> {
 
     /// The findings and diagnoses for `status --why`, which examines more groups than a view does.
     pub(super) fn diagnosis_report(&self) -> ClusterDiagnosisReport {
-        let awaiting_commit = self.groups.without_commit_interval(self.time.at_ms).take(REPORTED_GROUPS_MAX).collect();
+        let awaiting_commit = self
+            .groups
+            .without_commit_interval(self.time.at_ms)
+            .filter(|(name, _)| !self.groups.has_last_known_lag(name, &self.clients.group_lookups()))
+            .take(REPORTED_GROUPS_MAX)
+            .collect();
         let lagging = self.diagnoser.all_lagging_groups(REPORTED_GROUPS_MAX);
         let health = HealthSummary { awaiting_commit, ..self.health_summary(lagging) };
 
@@ -145,7 +150,7 @@ impl<'a> HealthReader<'a> {
             |partition: &&ObservedPartition| partition.state.leader.is_some_and(|leader| leader != broker.id);
 
         // The brokers of an attached cluster do not report their roles, but their metadata shows them.
-        if self.is_attached || broker.state != BrokerState::Fenced {
+        if self.is_attached {
             return broker
                 .stale_leaderships
                 .iter()
@@ -159,6 +164,13 @@ impl<'a> HealthReader<'a> {
                 && partition.state.replicas.contains(&broker.id)
                 && partition.replica_report(broker.id).is_some_and(|report| report.role == ReplicaRole::Leader)
         };
+
+        // A broker stays unfenced if its heartbeats arrive, and the metadata does not. That is rare, so a few partitions decide it.
+        let is_zombie = broker.state != BrokerState::Running
+            || self.partitions.worst_first().filter(is_replaced).any(|one| acts_as_leader(&one));
+        if !is_zombie {
+            return Vec::new();
+        }
         let unhealthy = self.partitions.unhealthy().filter_map(|id| self.partitions.get(id));
         unhealthy.filter(is_replaced).filter(acts_as_leader).collect()
     }
@@ -192,6 +204,7 @@ impl<'a> HealthReader<'a> {
             replicas,
             records: counts.lagging_records,
             truncated: broker.truncated_records,
+            is_fetching: self.partitions.is_fetching_out_of_sync(broker.id),
         })
     }
 
@@ -224,6 +237,7 @@ impl<'a> HealthReader<'a> {
             unclean_election: self.elections.worst_unclean(self.partitions, self.time.at_ms),
             stale_leader: self.stale_leader(),
             has_uncommitted_elections: !self.elections.uncommitted().is_empty(),
+            lacks_serving_broker: !self.brokers.has_serving_broker(),
             no_topics: self.image.topics.is_empty(),
         }
     }
@@ -245,11 +259,10 @@ impl<'a> HealthReader<'a> {
     /// The rule of Kafka that allows the loss.
     fn describe_loss_cause(&self, loss: &AckedRecordLoss) -> String {
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
-        let cause = partition.and_then(|partition| partition.cause_of_loss(loss.first_offset));
-        let power_was_lost = self
-            .brokers
-            .iter()
-            .any(|broker| broker.outage.as_ref().is_some_and(|loss| loss.state == BrokerState::PowerLost));
+        let cause = partition.and_then(|partition| partition.cause_of_loss(loss.first_offset, loss.leader_epoch));
+        let power_was_lost = self.brokers.iter().any(|broker| {
+            broker.has_lost_power || broker.outage.as_ref().is_some_and(|outage| outage.state == BrokerState::PowerLost)
+        });
 
         match (cause, loss.acks) {
             (Some(HandoverCause::Unclean), _) => "a leader was elected out of sync",

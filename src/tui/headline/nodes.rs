@@ -199,7 +199,7 @@ fn awaiting_fencing_headline(view: &ClusterView, outage: &OutageSummary, fence_a
 
 pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> StatusHeadline {
     let fetches = if is_certain { "fetches" } else { "has to fetch" };
-    let BrokerCatchUpView { broker, replicas, records, truncated } = *one;
+    let BrokerCatchUpView { broker, replicas, records, truncated, .. } = *one;
     let behind = format_count(records);
     let replicas = pluralize(u64::from(replicas), "replica");
     let fetches_clause = match truncated {

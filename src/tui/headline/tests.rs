@@ -302,7 +302,9 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
     let none = HealthSummary::default;
     let offline = || vec![worst(PartitionSeverity::NoLeader, 2), worst(PartitionSeverity::Stalled, 5)];
     let stalled = || vec![worst(PartitionSeverity::Stalled, 5)];
-    let back = |truncated| vec![BrokerCatchUpView { broker: BrokerId(2), replicas: 12, records: 1_022, truncated }];
+    let back = |truncated| {
+        vec![BrokerCatchUpView { broker: BrokerId(2), replicas: 12, records: 1_022, truncated, is_fetching: true }]
+    };
     let dead =
         |state, ago, elected| HealthSummary { last_outage: outage(state, ago, elected), worst: offline(), ..none() };
     vec![

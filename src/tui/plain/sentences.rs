@@ -8,6 +8,7 @@
 use super::super::headline;
 use super::super::numbers::{UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, pluralize};
 use super::super::widgets::mark;
+use crate::numbers::mark_lower_bound;
 use kafkarium_command::{CommandDoc, ConsoleCommandOutcome};
 use kafkarium_view::RULE_NAMES;
 use kafkarium_view::{
@@ -213,7 +214,7 @@ pub(crate) fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
             .map(|stale| format!("lag {} {} ago", pluralize(stale.records, "record"), format_duration(stale.age_ms)));
         let lag = row
             .lag
-            .map(|lag| format!("lag {}", pluralize(lag, "record")))
+            .map(|lag| format!("lag {}", mark_lower_bound(pluralize(lag, "record"), row.is_lag_lower_bound)))
             .or(stale)
             .unwrap_or_else(|| unknown.to_owned());
         let doing = if row.is_stuck { "stuck, one of its members commits nothing" } else { state(row.state) };

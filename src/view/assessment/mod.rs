@@ -192,7 +192,7 @@ fn down_among(view: &ClusterView, ids: &[BrokerId]) -> Vec<NodeName> {
 }
 
 fn no_broker(view: &ClusterView) -> Option<Finding> {
-    if view.brokers.iter().any(|card| card.state.is_responsive()) {
+    if !view.health.lacks_serving_broker && view.brokers.iter().any(|card| card.state.is_responsive()) {
         return None;
     }
     let is_starting = |card: &&BrokerCard| card.state == BrokerState::Starting;
@@ -247,7 +247,7 @@ fn nodes_down(view: &ClusterView, cards: &[BrokerCard]) -> Vec<Finding> {
             .last_outage
             .clone()
             .filter(|outage| outage.broker == card.id && outage.back_at_ms.is_none() && !has_returned);
-        if !is_down(card) && outage.is_none() {
+        if !is_down(card) && card.state != BrokerState::Stopping && outage.is_none() {
             return None;
         }
         let diagnosis = find_diagnosis(view, |one| {
@@ -282,7 +282,7 @@ fn catching_up(view: &ClusterView) -> impl Iterator<Item = Finding> {
         Finding {
             diagnosis,
             // An attached console sees no fetch.
-            is_certain: view.host.attached.is_none() && !view.health.has_uncommitted_elections,
+            is_certain: one.is_fetching && view.host.attached.is_none() && !view.health.has_uncommitted_elections,
             ..Problem::CatchingUp(one.clone()).into()
         }
     })

@@ -154,14 +154,18 @@ impl Finding {
                 format_partitions(&stuck.partition, PartitionCount { user: stuck.partitions as u32, internal: 0 }),
                 format_seconds(stuck.stalled_ms)
             ),
-            Problem::NoCoordinator(groups) => match groups.group_count {
-                0 | 1 => format!("{} has no coordinator.", groups.group),
-                count => format!(
-                    "{} and {} have no coordinator.",
-                    groups.group,
-                    format_counted_noun(count - 1, "other group")
-                ),
-            },
+            Problem::NoCoordinator(groups) => {
+                // An attached console may not have found the new one yet.
+                let coordinator = if self.is_certain { "coordinator" } else { "coordinator, as far as is known" };
+                match groups.group_count {
+                    0 | 1 => format!("{} has no {coordinator}.", groups.group),
+                    count => format!(
+                        "{} and {} have no {coordinator}.",
+                        groups.group,
+                        format_counted_noun(count - 1, "other group")
+                    ),
+                }
+            }
             Problem::CommitBeyondLogEnd(CommitBeyondLogEnd { group, partition, partition_count, .. }) => {
                 let count = PartitionCount { user: *partition_count as u32, internal: 0 };
                 format!("{group} has committed beyond the end of {}.", format_partitions(partition, count))

@@ -113,6 +113,7 @@ impl SnapshotFeed {
             at: Instant::from_millis(self.now_ms),
             broker_epoch: Some(i64::from(id.0)),
             is_fenced: false,
+            serves_clients: true,
             is_shutting_down: false,
             quorum: self.quorum(id, now),
             sessions: Vec::new(),

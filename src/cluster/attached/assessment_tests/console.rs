@@ -20,6 +20,9 @@ struct PendingPoll {
     /// Its id in the simulation; `None` if the link is cut.
     sent: Option<u64>,
     deadline_ms: u64,
+    broker: BrokerId,
+    /// The process that has accepted the connection; `None` if none has.
+    incarnation: Option<u32>,
 }
 
 /// A console that sees only the responses to its requests.
@@ -27,7 +30,22 @@ pub(crate) struct AttachedConsole {
     poller: ClusterPoller,
     state: AttachedObserverState,
     pending: Vec<PendingPoll>,
+    /// The requests whose connection was refused, by their id in the poller.
+    refused: Vec<u64>,
     next_poll_ms: u64,
+}
+
+fn connection_refused() -> ClientRequestResult {
+    ClientRequestResult::Failed(ClientRequestError::new(
+        ClientRequestErrorKind::ConnectionRefused,
+        "connection refused",
+    ))
+}
+
+/// The process of a broker that accepts connections. It does so once it has finished its start, also while it is suspended.
+fn listening_incarnation(world: &World, broker: BrokerId) -> Option<u32> {
+    let node = world.nodes.get(&broker)?;
+    node.broker.as_ref().filter(|process| process.serves_clients()).map(|_| node.incarnation)
 }
 
 impl AttachedConsole {
@@ -36,19 +54,24 @@ impl AttachedConsole {
             poller: ClusterPoller::new(REQUESTS_PER_S),
             state: AttachedObserverState::new("simulated", String::new(), AttachedClusterStatus::default()),
             pending: Vec::new(),
+            refused: Vec::new(),
             next_poll_ms: 0,
         }
     }
 
     fn receive(&mut self, world: &mut World) {
         let now_ms = world.now.as_millis();
+        for id in self.refused.drain(..) {
+            self.poller.on_result(now_ms, id, connection_refused());
+        }
+
         self.pending.retain(|poll| {
             let result = match poll.sent.and_then(|sent| world.take_admin_response(sent)) {
                 Some(Some(response)) => ClientRequestResult::Response(Box::new(response)),
-                Some(None) => ClientRequestResult::Failed(ClientRequestError::new(
-                    ClientRequestErrorKind::ConnectionRefused,
-                    "connection refused",
-                )),
+                Some(None) => connection_refused(),
+                None if poll.sent.is_some() && poll.incarnation != listening_incarnation(world, poll.broker) => {
+                    ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset"))
+                }
                 None if now_ms < poll.deadline_ms => return true,
                 None => ClientRequestResult::Failed(ClientRequestError::connection_failed("no response")),
             };
@@ -70,8 +93,20 @@ impl AttachedConsole {
             };
             let is_cut =
                 [(CLIENTS, broker), (broker, CLIENTS)].iter().any(|link| world.links.faults(*link).is_blocked());
+            let incarnation = listening_incarnation(world, broker);
+            if !is_cut && incarnation.is_none() {
+                self.refused.push(request.id);
+                continue;
+            }
+
             let sent = (!is_cut).then(|| world.send_admin_request(broker, request.request));
-            self.pending.push(PendingPoll { id: request.id, sent, deadline_ms: now_ms + request.timeout_ms });
+            self.pending.push(PendingPoll {
+                id: request.id,
+                sent,
+                deadline_ms: now_ms + request.timeout_ms,
+                broker,
+                incarnation,
+            });
         }
     }
 }

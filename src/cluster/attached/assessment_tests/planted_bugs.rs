@@ -125,7 +125,8 @@ pub(super) const OF_FAILOVER: &[PlantedConsoleBug] = &[
         }
     }),
     bug("a broker catches up without a leader", "catching_up", |output| {
-        let catching_up = BrokerCatchUpView { broker: BrokerId(2), replicas: 1, records: 0, truncated: 0 };
+        let catching_up =
+            BrokerCatchUpView { broker: BrokerId(2), replicas: 1, records: 0, truncated: 0, is_fetching: true };
         output.findings.push(Problem::CatchingUp(catching_up).into());
     }),
     bug("internal partitions count as the users'", "no_leader", |output| {

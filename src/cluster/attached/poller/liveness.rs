@@ -90,6 +90,13 @@ impl ClusterPoller {
             (AttachedClusterPollKind::Quorum(broker), _) if now_ms >= pending.at_ms + pending.timeout_ms / 2 => {
                 self.on_controller_failure(pending.at_ms, broker);
             }
+            // It has answered a later request.
+            (_, Some(broker))
+                if has_timed_out
+                    && self
+                        .responding
+                        .get(&broker)
+                        .is_some_and(|at_ms| *at_ms > pending.at_ms + pending.timeout_ms / 2) => {}
             (_, Some(broker)) => self.on_broker_failure(now_ms, broker, pending.kind, error),
             (_, None) if pending.to == DestinationBroker::Any => self.bootstrap_error = Some(error),
             _ => {}

@@ -3,10 +3,11 @@
 use super::super::remote_state::PolledBroker;
 use super::super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST};
 use super::poll_kind::AttachedClusterPollKind;
-use super::{ClusterPoller, InFlightClusterPoll};
+use super::{ClusterPoller, GROUPS_TOPIC, InFlightClusterPoll};
 use kafka_protocol::messages::describe_topic_partitions_request::Cursor;
 use kafka_protocol::messages::{DescribeQuorumResponse, MetadataResponse};
 use kafkarium_client::DestinationBroker;
+use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::wall_ms;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
@@ -45,8 +46,10 @@ impl ClusterPoller {
             (AttachedClusterPollKind::BootstrapServer(_), _) | (_, DestinationBroker::Any) => None,
             (_, DestinationBroker::Broker(broker) | DestinationBroker::Coordinator(broker)) => Some(broker),
         };
+        let mut is_ahead = false;
         if let Some(broker) = from {
             let comparison = self.remote.compare_metadata(broker, response);
+            is_ahead = comparison.is_ahead;
             self.sources.on_metadata(now_ms, broker, &comparison);
             self.choose_metadata_source();
 
@@ -61,16 +64,24 @@ impl ClusterPoller {
             None => pending.to == DestinationBroker::Any && self.sources.source().is_none(),
         };
         if counts {
-            self.adopt_metadata(now_ms, from, response, pending.is_full);
+            // Only a higher leader epoch proves that the metadata of another broker is newer.
+            let is_correction = from != self.remote.metadata_source && !(self.has_compared_once && is_ahead);
+            self.adopt_metadata(now_ms, from, response, pending.is_full, is_correction);
         } else {
             self.remote.learn_addresses(response);
         }
         self.announce_addresses();
     }
 
-    fn adopt_metadata(&mut self, now_ms: u64, from: Option<BrokerId>, response: &MetadataResponse, is_full: bool) {
+    fn adopt_metadata(
+        &mut self,
+        now_ms: u64,
+        from: Option<BrokerId>,
+        response: &MetadataResponse,
+        is_full: bool,
+        is_correction: bool,
+    ) {
         let before = Arc::clone(&self.remote.image);
-        let is_correction = !self.has_compared_once && from != self.remote.metadata_source;
 
         self.bootstrap_error = None;
         self.remote.on_metadata(now_ms, from, response, is_full);
@@ -86,7 +97,25 @@ impl ClusterPoller {
 
         // Only the list of moves shows whether a replica is missing or being added.
         self.last_sent_ms.remove(&AttachedClusterPollKind::Reassignments);
-        self.remote.is_first_metadata_corrected |= is_correction;
+        self.remote.is_metadata_corrected |= is_correction;
+        self.poll_new_leaders_now(&before);
+    }
+
+    /// Makes the requests for offsets and groups due at the brokers that lead a partition in a new epoch.
+    fn poll_new_leaders_now(&mut self, before: &MetadataImage) {
+        use AttachedClusterPollKind::{EndOffsets, Groups, HighWatermarks};
+
+        let image = &self.remote.image;
+        for id in MetadataImage::diff(before, image).partitions {
+            let (Some(old), Some(new)) = (before.partition(id), image.partition(id)) else { continue };
+            let Some(leader) = new.leader.filter(|_| new.leader_epoch != old.leader_epoch) else { continue };
+            let has_groups = image.topic_ids.get(GROUPS_TOPIC) == Some(&id.topic);
+            for kind in
+                [HighWatermarks(leader), EndOffsets(leader)].into_iter().chain(has_groups.then_some(Groups(leader)))
+            {
+                self.last_sent_ms.remove(&kind);
+            }
+        }
     }
 
     /// Passes the addresses of all known brokers to the driver.

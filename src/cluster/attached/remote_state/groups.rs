@@ -178,15 +178,17 @@ fn consumer_member_snapshot(reported: &newer::Member) -> GroupMemberSnapshot {
     }
 }
 
+fn member_name(member: &GroupMemberSnapshot) -> &str {
+    if member.client_id.is_empty() { "a member" } else { &member.client_id }
+}
+
 /// The cause of a rebalance between two responses: members that joined or left; `None`: the assignment is the same.
 fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<String> {
     let has = |group: &GroupSnapshot, member: &GroupMemberSnapshot| {
         group.members.iter().any(|one| one.member == member.member)
     };
-    let joined: Vec<&str> =
-        after.members.iter().filter(|member| !has(before, member)).map(|member| &*member.client_id).collect();
-    let left: Vec<&str> =
-        before.members.iter().filter(|member| !has(after, member)).map(|member| &*member.client_id).collect();
+    let joined: Vec<&str> = after.members.iter().filter(|member| !has(before, member)).map(member_name).collect();
+    let left: Vec<&str> = before.members.iter().filter(|member| !has(after, member)).map(member_name).collect();
     let names = |names: &[&str], verb: &str| match names {
         [] => None,
         [name] => Some(format!("{name} {verb}")),

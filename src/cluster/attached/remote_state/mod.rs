@@ -52,6 +52,8 @@ pub(super) struct PolledBroker {
 struct PolledReplicaLog {
     log_start: Option<i64>,
     log_end: Option<i64>,
+    /// The leader epoch of the partition when `log_end` was returned.
+    leader_epoch: i32,
     size_bytes: Option<u64>,
 }
 
@@ -77,8 +79,8 @@ pub(super) struct PolledClusterState {
     pub(super) metadata_ms: Option<u64>,
     /// The broker that has returned that metadata; `None` for a bootstrap server.
     pub(super) metadata_source: Option<BrokerId>,
-    /// The image has changed because the first metadata was outdated, and not because something has just happened.
-    pub(super) is_first_metadata_corrected: bool,
+    /// The image has changed because it is from another broker, and not because something has just happened.
+    pub(super) is_metadata_corrected: bool,
     /// The brokers that have replicas, and that no response has listed.
     pub(super) hosts_without_address: BTreeSet<BrokerId>,
     /// The partitions that a zombie still claims to lead, each with its old leader epoch.
@@ -100,6 +102,8 @@ pub(super) struct PolledClusterState {
     /// The cluster has reported that it has no client quota.
     pub(super) is_without_quotas: bool,
     replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, PolledReplicaLog>>,
+    /// The replicas whose known log end is old, because their broker has refused the last request for it.
+    pub(super) refused_log_ends: BTreeSet<(PartitionId, BrokerId)>,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
     pub(super) quorum: Option<PolledQuorum>,
     /// When a broker last returned an answer of the controller. It may have been cut off since, and then its metadata is old.
@@ -132,6 +136,18 @@ fn to_broker_id(broker: m::BrokerId) -> Option<BrokerId> {
 
 fn to_broker_ids(brokers: &[m::BrokerId]) -> Vec<BrokerId> {
     brokers.iter().copied().filter_map(to_broker_id).collect()
+}
+
+/// Whether an error only says that a coordinator or the controller is changing.
+fn is_temporary_error(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::CoordinatorNotAvailable
+            | ErrorCode::NotCoordinator
+            | ErrorCode::NotController
+            | ErrorCode::RequestTimedOut
+    )
 }
 
 fn cluster_describe_acl() -> RequiredAcl {
@@ -179,12 +195,8 @@ impl PolledClusterState {
     fn check_success(&mut self, part: AttachedClusterDataKind, code: i16, hint: &str) -> bool {
         match ErrorCode::from_code(code) {
             ErrorCode::None => true,
-            // These are temporary: the known data stays.
-            ErrorCode::CoordinatorLoadInProgress
-            | ErrorCode::CoordinatorNotAvailable
-            | ErrorCode::NotCoordinator
-            | ErrorCode::NotController
-            | ErrorCode::RequestTimedOut => false,
+            // The known data stays.
+            error if is_temporary_error(error) => false,
             error => {
                 self.mark_data_unavailable(part, error.name(), hint);
                 false
@@ -234,7 +246,17 @@ impl PolledClusterState {
                             "Describe on the topics shows them",
                         );
                     }
-                    error if replica == DEBUGGING_REPLICA_ID && !leads => refused = Some(error),
+                    error if replica == DEBUGGING_REPLICA_ID && !leads => {
+                        refused = Some(error);
+                        if self
+                            .replica_logs
+                            .get(&broker)
+                            .and_then(|logs| logs.get(&id))
+                            .is_some_and(|log| log.log_end.is_some())
+                        {
+                            self.refused_log_ends.insert((id, broker));
+                        }
+                    }
                     _ => {}
                 }
             }
@@ -259,7 +281,11 @@ impl PolledClusterState {
     }
 
     fn set_log_end(&mut self, now_ms: u64, broker: BrokerId, id: PartitionId, log_end: i64, leads: bool) {
-        self.replica_log_mut(broker, id).log_end = Some(log_end);
+        let Some(leader_epoch) = self.image.partition(id).map(|state| state.leader_epoch) else { return };
+        self.refused_log_ends.remove(&(id, broker));
+        let log = self.replica_log_mut(broker, id);
+        *log = PolledReplicaLog { log_end: Some(log_end), leader_epoch, ..*log };
+
         if let Some(mark) = self.high_watermarks.get_mut(&id).filter(|_| leads) {
             // The wait also ends without a commit, if a new leader lacks the records.
             mark.uncommitted_since_ms =
@@ -269,9 +295,13 @@ impl PolledClusterState {
     }
 
     fn set_high_watermark(&mut self, now_ms: u64, leader: BrokerId, id: PartitionId, high_watermark: i64) {
-        // The leader has a replica, even if its log end offset was never requested.
-        self.replica_log_mut(leader, id);
         let Some(leader_epoch) = self.image.partition(id).map(|state| state.leader_epoch) else { return };
+
+        // The leader has at least the records below the high watermark. It may have truncated the log that it had in an earlier epoch.
+        let log = self.replica_log_mut(leader, id);
+        let log_end = log.log_end.filter(|_| log.leader_epoch == leader_epoch).max(Some(high_watermark));
+        *log = PolledReplicaLog { log_end, leader_epoch, ..*log };
+
         let new = PolledHighWatermark {
             leader_epoch,
             high_watermark,
@@ -459,25 +489,28 @@ impl PolledClusterState {
         let state = self.image.partition(id)?;
         let leads = state.leader == Some(broker);
         let mark = self.high_watermarks.get(&id);
-        let (log_end, high_watermark) = match (mark, leads) {
-            // Without its log end offset, a leader has at least the records below the high watermark.
-            (Some(mark), true) => (log.log_end.unwrap_or(0).max(mark.high_watermark), mark.high_watermark),
-            (None, true) => return None,
-            (mark, false) => {
-                let log_end = log.log_end?;
-                (log_end, mark.map_or(log_end, |mark| mark.high_watermark.min(log_end)))
-            }
+        let log_end = log.log_end?;
+        let high_watermark = mark.map_or(log_end, |mark| mark.high_watermark.min(log_end));
+
+        // A leader has taken over once it returns a high watermark. A fenced broker may be a zombie that has not been confirmed yet.
+        let claimed_epoch = self.stale_leaderships.get(&broker).and_then(|claimed| claimed.get(&id)).filter(|_| !leads);
+        let (role, leader_epoch) = match claimed_epoch {
+            Some(epoch) => (ReplicaRole::Leader, *epoch),
+            None if leads && log.leader_epoch != state.leader_epoch => return None,
+            None if leads => (ReplicaRole::Leader, mark.map_or(-1, |mark| mark.leader_epoch)),
+            None if self.is_listed(broker) => (ReplicaRole::Follower, log.leader_epoch),
+            None => (ReplicaRole::Idle, state.leader_epoch),
         };
+
         let of_leader = state.leader.and_then(|leader| self.replica_logs.get(&leader)?.get(&id)?.log_start);
         let stalled = mark
             .filter(|mark| leads && mark.leader_epoch == state.leader_epoch && mark.is_stalled)
             .and_then(|mark| mark.uncommitted_since_ms);
-        let claimed_epoch = self.stale_leaderships.get(&broker).and_then(|claimed| claimed.get(&id)).filter(|_| !leads);
         Some(ReplicaStateReport {
             partition: id,
             log: LogId(0),
-            role: if leads || claimed_epoch.is_some() { ReplicaRole::Leader } else { ReplicaRole::Follower },
-            leader_epoch: claimed_epoch.copied().unwrap_or(state.leader_epoch),
+            role,
+            leader_epoch,
             log_start: log.log_start.or(of_leader).unwrap_or(0),
             log_end,
             persisted_end: log_end,
@@ -529,6 +562,7 @@ impl PolledClusterState {
         for (broker, replica_logs) in &mut self.replica_logs {
             replica_logs.retain(|id, _| is_hosted(*broker, *id));
         }
+        self.refused_log_ends.retain(|(id, broker)| is_hosted(*broker, *id));
         self.high_watermarks.retain(|id, _| image.partition(*id).is_some());
         self.settings.retain(|name, _| image.topic_ids.contains_key(name));
     }

@@ -166,7 +166,7 @@ impl PolledClusterState {
         };
         let Some(member) = quorum.members.get(&broker) else { return unknown_quorum() };
         let role = match member.is_voter {
-            _ if quorum.leader == Some(broker) => QuorumRole::Leader,
+            _ if quorum.leader == Some(broker) && !self.is_quorum_outdated => QuorumRole::Leader,
             true => QuorumRole::Follower,
             false => QuorumRole::Observer,
         };

@@ -4,8 +4,8 @@
 //!
 //! Not here: the states of single records and the tasks of members, which the screens show only for a hosted cluster.
 
-use super::PolledClusterState;
 use super::groups::{new_committed_offset, parse_group_state};
+use super::{PolledClusterState, is_temporary_error};
 use kafka_protocol::messages::{DescribeShareGroupOffsetsResponse, ShareGroupDescribeResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
@@ -95,6 +95,17 @@ impl PolledClusterState {
             if !self.is_group_described(&reported.group_id, reported.error_code) {
                 continue;
             }
+
+            // Without a share coordinator for each partition, the others would pass for the whole group.
+            let mut errors = reported
+                .topics
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .map(|one| ErrorCode::from_code(one.error_code));
+            if errors.any(is_temporary_error) {
+                continue;
+            }
+
             let topics = reported.topics.iter().map(|topic| {
                 let known = topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
                 let offsets =

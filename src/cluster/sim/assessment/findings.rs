@@ -36,6 +36,9 @@ impl Judge<'_> {
             if !finding.is_certain {
                 *self.verdicts.counts.entry("uncertain findings").or_default() += 1;
             }
+            if let Problem::GroupLag(lagging) = &finding.problem {
+                self.judge_lag_of_finding(lagging);
+            }
             if let Problem::RecordsLost(lost) = &finding.problem {
                 self.check("cause of a loss", &lost.name, &lost.rule, self.is_true_cause_of_loss(lost));
             }
@@ -67,31 +70,35 @@ impl Judge<'_> {
                 self.was_in_state(lately, node.id, &state)
             }
             Problem::NoLeader { partition, count } => {
-                let lacks_leader = self.lacks_answering_leader();
-                self.was(&partition.name, &lacks_leader) && self.was_count(*count, &lacks_leader, is_leaderless)
+                let brokers = self.broker_evidence();
+                let lacks_leader = |partition: PartitionTruth<'_>| brokers.may_lack_leader(partition);
+                self.was(&partition.name, lacks_leader) && self.was_count(*count, lacks_leader, is_leaderless)
             }
             Problem::StaleLeader(stale) => self.was(&stale.name, |partition| is_stale_leader(partition, stale.broker)),
             // An uncertain one says that the broker has to fetch, and not that it does.
-            Problem::CatchingUp(one) => self.was_any(|partition| {
-                partition.is_out_of_sync(one.broker)
-                    && partition.truth.runs(one.broker)
-                    && (!finding.is_certain || partition.fetches(one.broker))
-            }),
+            Problem::CatchingUp(one) => {
+                let brokers = self.broker_evidence();
+                self.was_any(|partition| {
+                    partition.is_out_of_sync(one.broker)
+                        && (partition.truth.runs(one.broker) || brokers.may_answer(partition.truth, one.broker))
+                        && (!finding.is_certain || partition.fetches(one.broker))
+                })
+            }
             Problem::Stalled { partition, count } => {
-                self.was(&partition.name, has_uncommitted) && self.was_count(*count, has_uncommitted, |_| false)
+                self.was(&partition.name, may_stall) && self.was_count(*count, may_stall, |_| false)
             }
             Problem::UnreadableRecords(unreadable) => {
                 self.was(&unreadable.partition, has_unreadable)
                     && self.was_count(unreadable.count, has_unreadable, |_| false)
             }
             Problem::NoSpareVoter(shortage) => self.is_true_voter_shortage(shortage),
-            Problem::NoCoordinator(groups) => {
-                let group = self.now().groups.get(&groups.group);
-                group.is_some_and(|group| self.was(&group.offsets_partition, is_leaderless))
-            }
+            Problem::NoCoordinator(groups) => self.lacked_coordinator(lately, &groups.group),
             Problem::CommitBeyondLogEnd(commit) => self.is_true_commit_beyond_log_end(commit),
             Problem::OpenTransaction(long) => lately.any(|truth| {
-                let open_ms = truth.transactions.get(&long.id).map(|open| self.now().at_ms - open.since_ms);
+                let open_ms = truth.transactions.get(&long.id).map(|open| {
+                    (self.now().at_ms - open.since_ms)
+                        .max(self.now().at_ms.saturating_add_signed(-open.stamped_since_ms))
+                });
                 open_ms.is_some_and(|open_ms| open_ms + TRANSACTION_PRECISION_MS >= long.open.for_ms)
             }),
             Problem::Throttled(throttled) => {
@@ -113,7 +120,7 @@ impl Judge<'_> {
                 *count > 0 && is_true_count(lately, *count, |_| true, moves, moves)
             }
             Problem::Diagnosed(diagnosis) => self.is_true_diagnosis(diagnosis),
-            Problem::GroupLag(lagging) => self.is_true_group_lag(lagging),
+            Problem::GroupLag(lagging) => lagging.lag > 0 && self.is_true_cause_of_lag(lagging),
             Problem::GroupStuck(stuck) => self.is_true_stuck_group(stuck),
             Problem::CommitIntervalUnknown { group, records } => self.has_waiting_records(group, *records),
             // No simulated cluster denies a request, so only the quorum can be out of reach.
@@ -125,15 +132,6 @@ impl Judge<'_> {
                 !is_hosted && *kind == AttachedClusterDataKind::Quorum && lately.any(is_hidden)
             }
         }
-    }
-
-    /// Whether a partition has no leader that answers. An attached console reads the metadata and asks the leader with two requests, and
-    /// each of the two answers has the tolerance.
-    pub(super) fn lacks_answering_leader(&self) -> impl Fn(PartitionTruth<'_>) -> bool + use<> {
-        let was_silent =
-            |id: &BrokerId| !self.tolerances.is_hosted && self.lately().any(|truth| !truth.is_observable(*id));
-        let silent: Vec<BrokerId> = self.now().brokers().filter(was_silent).collect();
-        move |partition| is_leaderless(partition) || partition.leader.is_some_and(|leader| silent.contains(&leader))
     }
 
     pub(super) fn had_no_broker(&self) -> bool {
@@ -171,7 +169,8 @@ impl Judge<'_> {
         let is_bare_majority = shown.voters.checked_sub(shown.missing.len()) == Some(shown.voters / 2 + 1);
         let lately = self.lately();
         is_bare_majority
-            && lately.any(|truth| truth.controller.is_some() && truth.voters().len() == shown.voters)
+            && lately
+                .any(|truth| truth.nodes.values().any(|node| node.leads_quorum) && truth.voters().len() == shown.voters)
             && shown.missing.iter().all(|id| lately.any(|truth| is_missing(truth, *id)))
     }
 
@@ -254,7 +253,11 @@ impl Judge<'_> {
         let lately = self.lately();
         let has_faulty_disk = |id: BrokerId| lately.any(|truth| truth.node_is(id, |node| node.has_faulty_disk));
         let is_behind = |id: BrokerId| {
-            self.was_any(|partition| partition.is_out_of_sync(id) && partition.serving_leader().is_some())
+            let brokers = self.broker_evidence();
+            self.was_any(|partition| {
+                partition.is_out_of_sync(id)
+                    && partition.leader.is_some_and(|leader| brokers.may_answer(partition.truth, leader))
+            })
         };
         match *suspect {
             FaultSuspect::Broker { broker } if cause == DiagnosisCause::CatchingUp => is_behind(broker),
@@ -298,6 +301,15 @@ pub(super) fn is_leaderless(partition: PartitionTruth<'_>) -> bool {
 
 pub(super) fn has_uncommitted(partition: PartitionTruth<'_>) -> bool {
     partition.pending_high_watermark().is_some()
+}
+
+/// Whether writes wait in the leader's log. A client may also have asked a leader that does not know of its successor.
+pub(super) fn may_stall(partition: PartitionTruth<'_>) -> bool {
+    let PartitionTruth { truth, id, leader, .. } = partition;
+    let suspended = leader.filter(|leader| !truth.runs(*leader)).and_then(|leader| partition.replica(leader));
+    has_uncommitted(partition)
+        || suspended.zip(truth.high_watermark(id)).is_some_and(|(log, committed)| log.peak_end > *committed.start())
+        || !truth.is_hosted && truth.acting_leaders(id).any(|leader| leader.log_end > leader.high_watermark)
 }
 
 pub(super) fn has_unreadable(partition: PartitionTruth<'_>) -> bool {

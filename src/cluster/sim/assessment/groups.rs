@@ -1,20 +1,24 @@
 //! Judges what a console shows of groups: their members, their lag and its age, and the findings about them.
 
 use super::console::ConsoleOutput;
-use super::findings::is_leaderless;
+use super::findings::{has_uncommitted, is_leaderless};
 use super::history::{LagBounds, Period};
-use super::judge::Judge;
+use super::judge::{BrokerEvidence, Judge};
 use super::truth::{GroupTruth, PartitionTruth, Truth};
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
-    CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow, GroupState, RecordAge,
-    STUCK_AFTER_MS, StuckGroup,
+    CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow, GroupState,
+    PartitionName, RecordAge, STUCK_AFTER_MS, StuckGroup,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 /// A console measures an age in steps of this many milliseconds.
 const AGE_STEP_MS: u64 = 2_000;
+/// How many members can join a rebalance and leave it again between two samples.
+const JOINING_MAX: i64 = 2;
+/// The leaders of this topic store the progress of share groups.
+const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// A finding counts the rebalances of this period, in milliseconds.
 const REBALANCES_PERIOD_MS: u64 = 30_000;
 
@@ -44,10 +48,20 @@ impl Truth {
     fn is_lag_observable(&self, name: &str) -> bool {
         let is_led = |id: &PartitionId| {
             let mut names = self.partition_names().into_iter().filter(|name| self.partition_id(name) == Some(*id));
-            names.any(|name| self.must_be(&name, |one| !is_leaderless(one) && one.leader_state().is_some()))
+            names.any(|name| self.must_be(&name, |one| one.has_observable_high_watermark()))
+        };
+        let has_share_coordinators = || {
+            let mut names = self.partition_names().into_iter().filter(|name| *name.topic == *SHARE_STATE_TOPIC);
+            names.all(|name| self.must_be(&name, |one| !is_leaderless(one) && !has_uncommitted(one)))
         };
         self.group_is(name, |group| {
-            group.has_coordinator && !group.positions.is_empty() && group.positions.keys().all(is_led)
+            // A coordinator returns only the offsets that are committed in its own partition.
+            let is_committed = self.is_hosted || self.must_be(&group.offsets_partition, |one| !has_uncommitted(one));
+            group.has_coordinator
+                && is_committed
+                && (!group.is_share_group || has_share_coordinators())
+                && !group.positions.is_empty()
+                && group.positions.keys().all(is_led)
         })
     }
 }
@@ -79,7 +93,12 @@ impl Judge<'_> {
         for summary in summaries {
             let name = &summary.row.name;
             if let Some(age) = summary.age {
-                self.check("age of a lag", name, age, self.was_age(name, None, age));
+                self.check(
+                    "age of a lag",
+                    name,
+                    age,
+                    self.was_age(name, None, age, summary.row.state == GroupState::NoCoordinator),
+                );
             }
         }
         if let Some(detail) = view.groups.as_ref().and_then(|groups| groups.detail.as_ref()) {
@@ -91,7 +110,7 @@ impl Judge<'_> {
         let name = &row.name;
         let period = self.just_now();
         let has_state = |group: &GroupTruth| match row.state {
-            GroupState::NoCoordinator => !group.has_coordinator,
+            GroupState::NoCoordinator => self.lacked_coordinator(period, name),
             GroupState::Empty => group.members == 0,
             GroupState::Stable => group.is_stable,
             GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling => {
@@ -103,19 +122,25 @@ impl Judge<'_> {
         // Beside the mark of a missing coordinator, the members are the last known ones.
         if let Some(members) = row.members {
             let period = if row.state == GroupState::NoCoordinator { self.ever() } else { period };
-            let count = |truth: &Truth| truth.groups.get(name).and_then(|group| i64::try_from(group.members).ok());
-            let is_true = period.spans(members.try_into().unwrap_or(i64::MAX), |truth| count(truth).map(|n| n..=n));
+            let count = |truth: &Truth| {
+                let group = truth.groups.get(name)?;
+                let sampled = i64::try_from(group.members).ok()?;
+                // Members join and leave a rebalance between two samples, without an event.
+                Some(sampled..=if group.is_stable || sampled == 0 { sampled } else { sampled + JOINING_MAX })
+            };
+            let is_true = period.spans(members.try_into().unwrap_or(i64::MAX), count);
             self.check("members of a group", name, members, is_true);
         }
 
         self.require("missing lag of a group", name, row.lag.is_some(), |truth| truth.is_lag_observable(name));
         if let Some(lag) = row.lag {
-            // The ends can be from just before the group's first commit in a partition.
-            let positions = self.now().groups.get(name).map(|group| &group.positions);
-            let bounds = |truth: &Truth| [truth.group_lag(name), positions.and_then(|now| truth.lag_from(now))];
-            // Beside the mark of a missing coordinator, the offsets are the last known ones.
-            let period = if row.state == GroupState::NoCoordinator { self.ever() } else { period };
-            self.check("lag of a group", name, lag, period.spans_lag(lag, |truth| bounds(truth).into_iter().flatten()));
+            let is_true = match row.state {
+                // Beside the mark of a missing coordinator, the offsets are the last known ones.
+                GroupState::NoCoordinator => self.was_lag(self.ever(), name, lag),
+                _ if row.is_lag_lower_bound => self.lacked_high_watermark(name) && self.has_waiting_records(name, lag),
+                _ => self.was_lag(period, name, lag),
+            };
+            self.check("lag of a group", name, (lag, row.state, row.is_lag_lower_bound), is_true);
         }
         if let Some(stale) = row.stale_lag {
             let measured_ms = self.now().at_ms.saturating_sub(stale.age_ms);
@@ -124,8 +149,47 @@ impl Judge<'_> {
         }
     }
 
+    fn was_lag(&self, period: Period<'_>, name: &str, lag: u64) -> bool {
+        // The ends can be from just before the group's first commit in a partition.
+        let positions = self.now().groups.get(name).map(|group| &group.positions);
+        let bounds = |truth: &Truth| [truth.group_lag(name), positions.and_then(|now| truth.lag_from(now))];
+        period.spans_lag(lag, |truth| bounds(truth).into_iter().flatten())
+    }
+
+    /// Whether a group has had no coordinator, or one that an attached console may have missed.
+    pub(super) fn lacked_coordinator(&self, period: Period<'_>, name: &str) -> bool {
+        let Some(group) = self.now().groups.get(name) else { return false };
+        let brokers = self.broker_evidence();
+        let present = self.now().partition(&group.offsets_partition).first().and_then(|one| one.leader);
+        period.any(|truth| {
+            truth.group_is(name, |group| !group.has_coordinator)
+                || truth.may_be(&group.offsets_partition, |one| brokers.may_lack_leader(one) || one.leader != present)
+        })
+    }
+
+    /// Whether a leader has lately not reported the high watermark of a partition that a group has read.
+    fn lacked_high_watermark(&self, name: &str) -> bool {
+        let is_read = |one: PartitionTruth<'_>| {
+            self.ever().any(|truth| truth.group_is(name, |group| group.positions.contains_key(&one.id)))
+        };
+        let brokers = self.broker_evidence();
+        self.now().partition_names().iter().any(|partition| {
+            self.now().may_be(partition, is_read) && self.lacked_high_watermark_of(partition, &brokers)
+        })
+    }
+
+    fn lacked_high_watermark_of(&self, name: &PartitionName, brokers: &BrokerEvidence) -> bool {
+        let epoch = self.now().partition(name).first().map(|one| one.state.leader_epoch);
+        self.was(name, |one| {
+            brokers.may_lack_leader(one)
+                || !one.has_observable_high_watermark()
+                || Some(one.state.leader_epoch) != epoch
+        })
+    }
+
     fn judge_group_detail(&mut self, detail: &GroupDetail) {
-        let period = if detail.state == GroupState::NoCoordinator { self.ever() } else { self.just_now() };
+        let is_old = detail.state == GroupState::NoCoordinator;
+        let period = if is_old { self.ever() } else { self.just_now() };
         for partition in &detail.partitions {
             let subject = format!("{} in {}", detail.name, partition.name);
             let position = |truth: &Truth| {
@@ -137,29 +201,48 @@ impl Judge<'_> {
             if let Some(lag) = partition.lag() {
                 let bounds = |truth: &Truth| {
                     let end = truth.high_watermark(truth.partition_id(&partition.name)?)?;
-                    Some(LagBounds { position: position(truth)?, end })
+                    // The end can be from a moment without a committed offset, or the last known one.
+                    let least_end = if partition.is_end_last_known { 0 } else { *end.start() };
+                    Some(LagBounds {
+                        position: position(truth).or_else(|| period.samples().find_map(position))?,
+                        end: least_end..=*end.end(),
+                    })
                 };
-                self.check("lag of a group in a partition", &subject, lag, period.spans_lag(lag, bounds));
+                let has_true_mark = !partition.is_end_last_known
+                    || self.lacked_high_watermark_of(&partition.name, &self.broker_evidence());
+                self.check(
+                    "lag of a group in a partition",
+                    &subject,
+                    lag,
+                    has_true_mark && period.spans_lag(lag, bounds),
+                );
             }
             if let Some(age) = partition.age {
-                let is_true = self.was_age(&detail.name, self.now().partition_id(&partition.name), age);
+                let is_true = self.was_age(&detail.name, self.now().partition_id(&partition.name), age, is_old);
                 self.check("age of a lag in a partition", &subject, age, is_true);
             }
         }
     }
 
-    /// Whether the oldest record that a group has not committed was about this old, in one partition or in all.
-    fn was_age(&self, name: &str, only: Option<PartitionId>, shown: RecordAge) -> bool {
+    /// Whether the oldest record that a group has not committed was about this old, in one partition or in all. `is_old`: the console has
+    /// marked the committed offsets as the last known ones.
+    fn was_age(&self, name: &str, only: Option<PartitionId>, shown: RecordAge, is_old: bool) -> bool {
+        let period = if is_old { self.ever() } else { self.lately() };
         let bounds = |truth: &Truth| {
             let mut least_ms = 0;
             let mut most_ms = 0;
             for (id, position) in
                 truth.groups.get(name)?.positions.iter().filter(|(id, _)| only.is_none_or(|only| only == **id))
             {
-                if truth.high_watermark(*id).is_some_and(|end| end.end() > position.start()) {
+                let latest = if is_old { self.now() } else { truth };
+                if [truth, latest]
+                    .iter()
+                    .any(|one| one.high_watermark(*id).is_some_and(|end| end.end() > position.start()))
+                {
                     let arrival_ms = self.history.arrival_ms(*id, *position.start());
-                    most_ms = most_ms.max(truth.at_ms.saturating_sub(*arrival_ms.start()));
-                    least_ms = least_ms.max(truth.at_ms.saturating_sub(*arrival_ms.end()));
+                    most_ms = most_ms.max(latest.at_ms.saturating_sub(*arrival_ms.start()));
+                    let last_arrival_ms = self.history.arrival_ms(*id, *position.end());
+                    least_ms = least_ms.max(truth.at_ms.saturating_sub(*last_arrival_ms.end()));
                 }
             }
             Some(least_ms.saturating_sub(AGE_STEP_MS).cast_signed()..=(most_ms + AGE_STEP_MS).cast_signed())
@@ -168,10 +251,10 @@ impl Judge<'_> {
         // An age is computed from a history, as a finding is.
         let shown_ms = shown.ms().cast_signed();
         match shown {
-            RecordAge::Measured(_) => self.lately().spans(shown_ms, bounds),
-            RecordAge::AtLeast(_) => self.lately().samples().filter_map(bounds).any(|age_ms| *age_ms.end() >= shown_ms),
+            RecordAge::Measured(_) => period.spans(shown_ms, bounds),
+            RecordAge::AtLeast(_) => period.samples().filter_map(bounds).any(|age_ms| *age_ms.end() >= shown_ms),
             // It bounds the records that the group has not fetched, so the group needs members that can fetch.
-            RecordAge::AtMost(_) => self.lately().any(|truth| {
+            RecordAge::AtMost(_) => period.any(|truth| {
                 let can_fetch =
                     |group: &GroupTruth| group.assigned.iter().any(|id| truth.acting_leaders(*id).next().is_some());
                 truth.group_is(name, can_fetch)
@@ -179,14 +262,28 @@ impl Judge<'_> {
         }
     }
 
-    pub(super) fn is_true_group_lag(&self, lagging: &GroupLagDiagnosis) -> bool {
-        let GroupLagDiagnosis { group, diagnosis, .. } = lagging;
-        let has_lag = lagging.lag > 0 && self.lately().spans_lag(lagging.lag, |truth| truth.group_lag(group));
-        let has_age = lagging.age().is_none_or(|age| self.was_age(group, None, age));
+    /// Judges the numbers of a finding about a group that falls behind.
+    pub(super) fn judge_lag_of_finding(&mut self, lagging: &GroupLagDiagnosis) {
+        let GroupLagDiagnosis { group, lag, is_last_known, .. } = lagging;
+        let is_true = match is_last_known {
+            true => {
+                let has_reason = !self.tolerances.is_hosted
+                    || self.lacked_coordinator(self.lately(), group)
+                    || self.lacked_high_watermark(group);
+                has_reason && self.was_lag(self.ever(), group, *lag)
+            }
+            false => self.was_lag(self.lately(), group, *lag),
+        };
+        self.check("lag in a finding", group, (lag, is_last_known), is_true);
+        if let Some(age) = lagging.age() {
+            self.check("age in a finding", group, age, self.was_age(group, None, age, *is_last_known));
+        }
+    }
 
+    pub(super) fn is_true_cause_of_lag(&self, lagging: &GroupLagDiagnosis) -> bool {
+        let GroupLagDiagnosis { group, diagnosis, .. } = lagging;
         let mut verdicts = diagnosis.suspects.iter().map(|suspect| self.slows_group(group, suspect, diagnosis.cause));
-        let has_cause = if diagnosis.is_certain { verdicts.all(|slows| slows) } else { verdicts.any(|slows| slows) };
-        has_lag && has_age && has_cause
+        if diagnosis.is_certain { verdicts.all(|slows| slows) } else { verdicts.any(|slows| slows) }
     }
 
     fn slows_group(&self, name: &str, suspect: &FaultSuspect, cause: DiagnosisCause) -> bool {
@@ -237,9 +334,12 @@ impl Judge<'_> {
     }
 
     pub(super) fn is_true_commit_beyond_log_end(&self, shown: &CommitBeyondLogEnd) -> bool {
-        let has_commit = |one: PartitionTruth<'_>| one.committed_by(&shown.group) == Some(shown.committed);
+        let committed = |one: PartitionTruth<'_>| one.committed_by(&shown.group).map(|offset| offset..=offset);
         let leader_end = |one: PartitionTruth<'_>| one.leader_state().map(|leader| leader.log_end..=leader.log_end);
-        self.was(&shown.partition, |one| has_commit(one) && one.has_commit_beyond_end(&shown.group))
+        self.was(&shown.partition, |one| one.has_commit_beyond_end(&shown.group))
+            && self
+                .lately()
+                .spans(shown.committed, |truth| truth.partition(&shown.partition).into_iter().filter_map(committed))
             && self
                 .lately()
                 .spans(shown.log_end, |truth| truth.partition(&shown.partition).into_iter().filter_map(leader_end))
@@ -256,21 +356,20 @@ impl Judge<'_> {
     /// Whether at least so many records wait for a commit in the partitions that a group reads.
     pub(super) fn has_waiting_records(&self, name: &str, records: u64) -> bool {
         // During a rebalance no member owns a partition, and its records still wait.
-        let assigned: BTreeSet<PartitionId> = self
+        let read: BTreeSet<PartitionId> = self
             .ever()
             .samples()
             .filter_map(|one| one.groups.get(name))
-            .flat_map(|one| one.assigned.iter().copied())
+            .flat_map(|one| one.assigned.iter().chain(one.positions.keys()).copied())
             .collect();
-        let waiting = |truth: &Truth, group: &GroupTruth| -> i64 {
-            let lag = |id: &PartitionId| {
-                let position = group.positions.get(id).map_or(0, |position| *position.start());
-                truth.high_watermark(*id).map_or(0, |end| (end.end() - position).max(0))
-            };
-            let uncommitted = assigned.iter().filter(|id| !group.positions.contains_key(id));
-            group.positions.keys().chain(uncommitted).map(lag).sum()
+
+        // A console reads the position and the end with different requests.
+        let waiting = |id: &PartitionId| {
+            let positions = self.lately().samples().filter_map(|truth| truth.groups.get(name));
+            let position = positions.map(|group| group.positions.get(id).map_or(0, |position| *position.start())).min();
+            let end = self.lately().samples().filter_map(|truth| truth.high_watermark(*id)).map(|end| *end.end()).max();
+            (end.unwrap_or(0) - position.unwrap_or(0)).max(0)
         };
-        let has_enough = |truth: &Truth| truth.group_is(name, |group| waiting(truth, group) >= records.cast_signed());
-        records > 0 && self.lately().any(has_enough)
+        read.iter().map(waiting).sum::<i64>() >= records.cast_signed()
     }
 }

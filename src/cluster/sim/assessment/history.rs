@@ -4,6 +4,7 @@
 
 use super::truth::{ProgressSinceSample, Truth, newest_metadata};
 use crate::world::{SimProcessState, World};
+use kafkarium_cluster::ack_audit::compacted_end;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::{BrokerEvent, EventKind, PartitionElectionReason};
 use kafkarium_faults::BrokerExit;
@@ -125,7 +126,8 @@ pub(super) struct LagBounds {
     pub(super) end: RangeInclusive<i64>,
 }
 
-fn hull(one: &RangeInclusive<i64>, other: &RangeInclusive<i64>) -> RangeInclusive<i64> {
+/// The smallest range that has both.
+pub(super) fn hull(one: &RangeInclusive<i64>, other: &RangeInclusive<i64>) -> RangeInclusive<i64> {
     *one.start().min(other.start())..=*one.end().max(other.end())
 }
 
@@ -133,7 +135,7 @@ impl RunHistory {
     /// Notes an event of a broker.
     pub(super) fn on_event(&mut self, at_ms: u64, event: &BrokerEvent) {
         let reporter = event.id.broker;
-        self.progress.on_event(at_ms, &event.kind);
+        self.progress.on_event(at_ms, reporter, &event.kind);
         match event.kind {
             EventKind::Appended { partition, first, last, crc, leader_epoch, .. } => {
                 let record_count = last.abs_diff(first) + 1;
@@ -183,7 +185,11 @@ impl RunHistory {
                 self.exits.push(PastExit { at_ms: truth.at_ms, node: *id, how: node.last_exit });
             }
         }
+        if let Some(previous) = self.samples.last_mut() {
+            previous.add_last_records(&truth, &self.progress);
+        }
         self.samples.push(truth);
+        self.progress.on_sample();
     }
 
     /// The last sample.
@@ -262,17 +268,17 @@ impl RunHistory {
 struct LeaderBatches {
     /// Retention or compaction may have removed records below this offset.
     clean_end: i64,
-    /// Each leader epoch, and its first offset.
-    epochs: Vec<(i32, i64)>,
+    /// The leader's own epoch, and its first offset.
+    epoch: Option<(i32, i64)>,
     /// The offset and the checksum of each batch.
     stored: BTreeSet<(i64, u32)>,
 }
 
 impl LeaderBatches {
-    /// Retention and compaction remove records on purpose, but no later leader writes at their offsets.
+    /// Retention and compaction remove records on purpose, but not those at offsets that a later epoch has used.
     fn may_have_cleaned(&self, batch: &AppendedBatch) -> bool {
         batch.offset < self.clean_end
-            && self.epochs.iter().all(|(epoch, start)| *epoch <= batch.leader_epoch || *start > batch.offset)
+            && self.epoch.is_none_or(|(epoch, start)| epoch <= batch.leader_epoch || start > batch.offset)
     }
 }
 
@@ -280,10 +286,11 @@ fn leader_batches(world: &World, id: PartitionId) -> Option<LeaderBatches> {
     let node = world.nodes.get(&newest_metadata(world)?.partition(id)?.leader?)?;
     let led = node.broker.as_ref()?.leader_log_cleanup_progress(id)?;
     let log = node.broker.as_ref()?.replica_manager().partition_log(id)?;
+    let clean_end = compacted_end(node.broker.as_ref()?, id)?;
     let mut stored = BTreeSet::new();
     let scanned = node.disk.scan_headers(led.log, log.start_offset(), &mut |header| {
         stored.insert((header.base_offset, header.crc));
         ControlFlow::Continue(())
     });
-    scanned.ok().map(|_| LeaderBatches { clean_end: led.clean_end, epochs: log.epochs().collect(), stored })
+    scanned.ok().map(|_| LeaderBatches { clean_end, epoch: log.epochs().last(), stored })
 }

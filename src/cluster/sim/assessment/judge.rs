@@ -4,10 +4,12 @@
 
 use super::console::ConsoleOutput;
 use super::history::{Period, RunHistory};
+use super::replicas::is_silent;
 use super::truth::{PartitionTruth, Truth};
 use super::{COMPLETE, VALUES_TRUE};
 use crate::world::World;
 use kafkarium_observer::rules::InvariantViolation;
+use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::PartitionName;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display};
@@ -74,6 +76,35 @@ impl Verdicts {
     }
 }
 
+/// An attached console reads the metadata and asks each broker with separate requests, and each response has the tolerance. So it can
+/// combine a partition of one moment with the state of a broker at another. For a hosted console, the sets are empty.
+#[derive(Debug)]
+pub(super) struct BrokerEvidence {
+    answered: BTreeSet<BrokerId>,
+    unanswered: BTreeSet<BrokerId>,
+    silent: BTreeSet<BrokerId>,
+}
+
+impl BrokerEvidence {
+    pub(super) fn may_answer(&self, truth: &Truth, id: BrokerId) -> bool {
+        truth.is_observable(id) || self.answered.contains(&id)
+    }
+
+    pub(super) fn may_not_answer(&self, truth: &Truth, id: BrokerId) -> bool {
+        !truth.is_observable(id) || self.unanswered.contains(&id)
+    }
+
+    /// Whether an attached console may have no response of the broker, or no address.
+    pub(super) fn may_be_silent(&self, id: BrokerId) -> bool {
+        self.silent.contains(&id)
+    }
+
+    /// Whether a partition may have no leader that answers.
+    pub(super) fn may_lack_leader(&self, partition: PartitionTruth<'_>) -> bool {
+        partition.leader.is_none_or(|leader| self.may_not_answer(partition.truth, leader))
+    }
+}
+
 /// Judges one output of a console.
 pub(super) struct Judge<'a> {
     pub(super) world: &'a World,
@@ -119,6 +150,19 @@ impl<'a> Judge<'a> {
     /// The period in which a value that is marked as old has to have been true.
     pub(super) fn ever(&self) -> Period<'a> {
         self.history.period(0, u64::MAX)
+    }
+
+    /// What the console may know of each broker.
+    pub(super) fn broker_evidence(&self) -> BrokerEvidence {
+        let ever = |holds: &dyn Fn(&Truth, BrokerId) -> bool| -> BTreeSet<BrokerId> {
+            let polled = self.now().brokers().filter(|_| !self.tolerances.is_hosted);
+            polled.filter(|id| self.lately().any(|truth| holds(truth, *id))).collect()
+        };
+        BrokerEvidence {
+            answered: ever(&|truth, id| truth.is_observable(id)),
+            unanswered: ever(&|truth, id| !truth.is_observable(id)),
+            silent: ever(&is_silent),
+        }
     }
 
     /// Records the verdict on a value.

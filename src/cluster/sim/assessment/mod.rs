@@ -253,8 +253,8 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         let world = &mut self.timeline.run_mut().world;
         let progress = outcome.events.iter().filter(|event| !event.kind.is_state_change());
         for event in world.observed_events.iter().flatten().chain(progress) {
-            // The clock of a broker can drift. The events of a command have no step here, and come from clocks that do not.
-            let at = if outcome.events.is_empty() { event.at } else { world.now };
+            // The clock of a broker can drift. The events of a command have no step here, so their own time is converted.
+            let at = if outcome.events.is_empty() { world.time_of_event(event) } else { world.now };
             self.history.on_event(at.as_millis(), event);
         }
         if takes_sample {

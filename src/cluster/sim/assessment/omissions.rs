@@ -101,14 +101,19 @@ impl Judge<'_> {
             let mut diagnoses = findings.iter().filter_map(Finding::any_diagnosis);
             let says_refused = diagnoses.any(|diagnosis| diagnosis.cause == DiagnosisCause::NotEnoughReplicas);
             require("missing refused writes", says_refused, &|one| is_led(one) && one.is_below_min_isr());
-            require("missing unreadable_records", says_unreadable, &|one| is_led(one) && has_unreadable(one));
+            require("missing unreadable_records", says_unreadable, &|one| {
+                one.has_observable_high_watermark() && has_unreadable(one)
+            });
         }
 
         let Some(present) = self.now().partition(name).first().copied() else { return };
         let stuck_at = present.pending_high_watermark().filter(|_| is_hosted || !name.is_internal());
         self.require("missing stalled", name, says_stalled || stuck_at.is_none(), |truth| {
-            truth
-                .must_be(name, |one| is_led(one) && !one.is_below_min_isr() && one.pending_high_watermark() == stuck_at)
+            truth.must_be(name, |one| {
+                one.has_observable_high_watermark()
+                    && !one.is_below_min_isr()
+                    && one.pending_high_watermark() == stuck_at
+            })
         });
         for id in &present.state.replicas {
             let says_stale = has(findings, |problem| matches!(problem, Problem::StaleLeader(_)));
@@ -147,7 +152,11 @@ impl Judge<'_> {
         for id in self.now().transactions.keys() {
             self.require("missing open_transaction", id, says_open, |truth| {
                 let open = truth.transactions.get(id);
-                open.is_some_and(|open| open.has_coordinator && truth.at_ms >= open.since_ms + LONG_TRANSACTION_MS)
+                open.is_some_and(|open| {
+                    open.has_coordinator
+                        && truth.at_ms
+                            >= open.since_ms.max(open.stamped_since_ms.max(0).unsigned_abs()) + LONG_TRANSACTION_MS
+                })
             });
         }
 

@@ -83,6 +83,7 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
     let first_end = log_end(world);
     let mut lowest_end = first_end;
     let mut has_other_cause = false;
+    let mut has_new_leader = false;
 
     heal_all(world);
     let nodes: Vec<BrokerId> = world.nodes.keys().copied().collect();
@@ -102,9 +103,8 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
                         has_other_cause |= reason != TruncationReason::DivergingEpoch;
                         lowest_end = if reason == TruncationReason::OutOfRange { 0 } else { lowest_end };
                     }
-                    EventKind::LeaderElected { partition: id, .. } | EventKind::LogDamaged { partition: id, .. } => {
-                        has_other_cause |= id == partition;
-                    }
+                    EventKind::LeaderElected { partition: id, .. } => has_new_leader |= id == partition,
+                    EventKind::LogDamaged { partition: id, .. } => has_other_cause |= id == partition,
                     _ => {}
                 }
             }
@@ -114,8 +114,8 @@ pub(super) fn try_truncation(run: &SimRun, predicted: PredictedTruncation) -> Re
         }
     }
 
-    // A later leader can have still fewer records.
-    if lowest_end == offset || lowest_end < offset && has_other_cause {
+    // The prediction is for the present leader. Another one can have more records, or fewer.
+    if lowest_end == offset || has_new_leader || lowest_end < offset && has_other_cause {
         return Ok(());
     }
     Err(format!("drops {} records, and not {}", first_end - lowest_end, first_end - offset))

@@ -7,10 +7,10 @@ use super::findings::{
     has_uncommitted, is_leaderless, is_out_of_service, is_stale_leader, may_get_no_answer_from_controller,
 };
 use super::history::{LagBounds, Period};
-use super::judge::{Judge, is_true_count};
+use super::judge::{BrokerEvidence, Judge, is_true_count};
 use super::truth::{PartitionTruth, Truth};
 use crate::world::SimProcessState;
-use kafkarium_engine::observe::{EventKind, ReplicaRole, ReplicaStateReport};
+use kafkarium_engine::observe::{EventKind, ReplicaRole};
 use kafkarium_faults::BrokerExit;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
@@ -27,6 +27,8 @@ pub(super) struct ShownReplica<'a> {
     role: ReplicaSyncStatus,
     pub(super) log_end: Option<i64>,
     behind: u64,
+    /// Whether the partition is shown with a leader. Otherwise the lag is that behind a last known log end.
+    has_leader: bool,
     /// The offset from which on it will drop its records.
     pub(super) diverges_at: Option<i64>,
 }
@@ -46,6 +48,10 @@ fn partition_details(view: &ClusterView) -> impl Iterator<Item = &PartitionDetai
     view.partition_detail.as_deref().into_iter().chain(of_scene)
 }
 
+fn is_led(detail: &PartitionDetailView) -> bool {
+    detail.leader_replica().is_some_and(|replica| replica.role == ReplicaSyncStatus::Leader)
+}
+
 /// Every replica on the screen.
 pub(super) fn shown_replicas(view: &ClusterView) -> Vec<ShownReplica<'_>> {
     let mut shown = Vec::new();
@@ -56,6 +62,7 @@ pub(super) fn shown_replicas(view: &ClusterView) -> Vec<ShownReplica<'_>> {
             role: replica.role,
             log_end: replica.log_end,
             behind: replica.behind,
+            has_leader: row.leader.is_some(),
             diverges_at:
                 replica.log_end.filter(|_| replica.to_truncate > 0).map(|end| end - replica.to_truncate.cast_signed()),
         }));
@@ -67,6 +74,7 @@ pub(super) fn shown_replicas(view: &ClusterView) -> Vec<ShownReplica<'_>> {
             role: replica.role,
             log_end: replica.log_end,
             behind: replica.behind,
+            has_leader: is_led(detail),
             diverges_at: replica.diverges_at,
         }));
     }
@@ -114,8 +122,8 @@ impl Judge<'_> {
 
     pub(super) fn judge_partitions(&mut self, output: &ConsoleOutput) {
         let view = &output.view;
-        let lacks_leader = self.lacks_answering_leader();
-        self.judge_totals(view, &lacks_leader);
+        let brokers = &self.broker_evidence();
+        self.judge_totals(view, brokers);
         if output.request.row_count > 0 {
             self.require("missing rows", "the table", !view.rows.rows.is_empty(), |truth| {
                 truth.partition_names().iter().any(|name| truth.must_be(name, |one| !is_leaderless(one)))
@@ -123,12 +131,12 @@ impl Judge<'_> {
         }
 
         for row in view.rows.rows.iter().filter(|row| row.summary.is_some() || !row.name.is_all_of_topic()) {
-            self.judge_in_sync_count(&row.name, row.in_sync());
+            self.judge_in_sync_count(&row.name, row.in_sync(), brokers);
         }
         for row in partition_rows(view) {
             let is_leader = |one: PartitionTruth<'_>| match row.leader {
-                Some(_) => one.serving_leader() == row.leader,
-                None => lacks_leader(one),
+                Some(id) => one.leader == row.leader && brokers.may_answer(one.truth, id),
+                None => brokers.may_lack_leader(one),
             };
             self.check_partition("leader", &row.name, row.leader, is_leader);
             self.judge_isr(&row.name, &row.isr);
@@ -137,13 +145,12 @@ impl Judge<'_> {
         for detail in partition_details(view) {
             self.check_partition("leader", &detail.name, detail.leader, |one| one.leader == detail.leader);
             self.judge_isr(&detail.name, &detail.isr);
-            self.judge_in_sync_count(&detail.name, detail.in_sync());
-            let is_led = detail.leader_replica().is_some_and(|replica| replica.role == ReplicaSyncStatus::Leader);
-            self.judge_high_watermark(&detail.name, detail.high_watermark, !is_led);
+            self.judge_in_sync_count(&detail.name, detail.in_sync(), brokers);
+            self.judge_high_watermark(&detail.name, detail.high_watermark, !is_led(detail));
             self.judge_past_truncation(detail);
         }
         for replica in shown_replicas(view) {
-            self.judge_replica(replica);
+            self.judge_replica(replica, brokers);
         }
     }
 
@@ -157,10 +164,12 @@ impl Judge<'_> {
         self.check(kind, name, shown, self.just_now().any(|truth| truth.may_be(name, &holds)));
     }
 
-    fn judge_totals(&mut self, view: &ClusterView, lacks_leader: &dyn Fn(PartitionTruth<'_>) -> bool) {
+    fn judge_totals(&mut self, view: &ClusterView, brokers: &BrokerEvidence) {
         type Counts<'a> = &'a dyn Fn(PartitionTruth<'_>) -> bool;
         let totals = view.totals;
-        let is_whole: Counts = &|one| one.serving_leader().is_some() && !one.state.is_under_replicated();
+        let lacks_leader: Counts = &|one| brokers.may_lack_leader(one);
+        let is_whole: Counts =
+            &|one| one.leader.is_some_and(|id| brokers.may_answer(one.truth, id)) && !one.state.is_under_replicated();
         let counts: [(&str, u32, Counts, Counts); 5] = [
             ("all", totals.partitions, &|_| true, &|_| true),
             ("without a leader", totals.no_leader, lacks_leader, &is_leaderless),
@@ -182,18 +191,20 @@ impl Judge<'_> {
     }
 
     /// Judges the count of a partition, or of that partition of a topic which lacks the most.
-    fn judge_in_sync_count(&mut self, name: &PartitionName, shown: InSyncCount) {
+    fn judge_in_sync_count(&mut self, name: &PartitionName, shown: InSyncCount, brokers: &BrokerEvidence) {
         let size = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
         let bounds = |one: PartitionTruth<'_>| {
             let members = || one.state.isr.iter().copied();
-            let serving = members().filter(|id| one.truth.is_observable(*id) && !is_out_of_service(one.truth, *id));
-            size(serving.count())..=size(members().filter(|id| one.truth.is_observable(*id)).count())
+            let serving = members().filter(|id| !brokers.may_be_silent(*id) && !is_out_of_service(one.truth, *id));
+            size(serving.count())..=size(members().filter(|id| brokers.may_answer(one.truth, *id)).count())
         };
         let of_versions = |truth: &Truth| -> Vec<_> {
             if !name.is_all_of_topic() {
                 return truth.partition(name).into_iter().map(bounds).collect();
             }
-            let names = truth.partition_names().into_iter().filter(|one| one.topic == name.topic);
+            // All internal topics share one row.
+            let is_in_row = |one: &PartitionName| one.topic == name.topic || one.is_internal() && name.is_internal();
+            let names = truth.partition_names().into_iter().filter(is_in_row);
             let all: Vec<_> = names.flat_map(|one| truth.partition(&one)).collect();
             let lacks = |one: &PartitionTruth<'_>, in_sync: i64| size(one.state.replicas.len()) - in_sync;
             let worst = all.iter().map(|one| lacks(one, *bounds(*one).end())).max().unwrap_or(0);
@@ -206,13 +217,9 @@ impl Judge<'_> {
 
     /// Without a leader, the screens show the last known high watermark.
     fn judge_high_watermark(&mut self, name: &PartitionName, shown: Option<i64>, is_old: bool) {
-        // A new leader tells clients no high watermark until it has reached the start of its epoch (KIP-207).
-        let is_hosted = self.tolerances.is_hosted;
-        let is_readable = |leader: &ReplicaStateReport| {
-            is_hosted || leader.epochs.last().is_none_or(|(_, start)| *start <= leader.high_watermark)
-        };
-        let is_known = |one: PartitionTruth<'_>| !is_leaderless(one) && one.leader_state().is_some_and(is_readable);
-        self.require("missing high watermark", name, shown.is_some(), |truth| truth.must_be(name, is_known));
+        self.require("missing high watermark", name, shown.is_some(), |truth| {
+            truth.must_be(name, |one| one.has_observable_high_watermark())
+        });
         let Some(shown) = shown else { return };
 
         let period = if is_old { self.ever() } else { self.just_now() };
@@ -233,15 +240,23 @@ impl Judge<'_> {
         self.check("past truncation", &detail.name, shown, has_happened);
     }
 
-    fn judge_replica(&mut self, replica: ShownReplica<'_>) {
+    fn judge_replica(&mut self, replica: ShownReplica<'_>, brokers: &BrokerEvidence) {
         let ShownReplica { partition: name, broker, .. } = replica;
         let period = self.just_now();
         let is_hosted = self.tolerances.is_hosted;
-        let has_role = period.any(|truth| truth.may_be(name, |one| has_role(one, broker, replica.role, is_hosted)));
+        let has_role = match replica.role {
+            // A client reads the ISR and the log end with different requests.
+            ReplicaSyncStatus::CatchingUp if !is_hosted => {
+                self.was(name, |one| one.is_out_of_sync(broker)) && self.was(name, |one| one.fetches(broker))
+            }
+            _ => period.any(|truth| truth.may_be(name, |one| has_role(one, replica, brokers, is_hosted))),
+        };
         self.check("replica state", replica, replica.role, has_role);
 
         let is_readable = |one: PartitionTruth<'_>| {
-            one.truth.is_observable(broker) && one.replica(broker).is_some_and(|own| own.state.is_some())
+            // A broker refuses the request of a client until it has the metadata.
+            let answers = is_hosted || one.truth.node_is(broker, |node| !node.has_old_metadata);
+            answers && one.truth.is_observable(broker) && one.replica(broker).is_some_and(|own| own.state.is_some())
         };
         self.require("missing log end", replica, replica.log_end.is_some(), |truth| truth.must_be(name, is_readable));
         let Some(log_end) = replica.log_end else { return };
@@ -249,10 +264,11 @@ impl Judge<'_> {
         // Beside the mark of a silent broker, the log end is its last known one. A hosted console reads the disk.
         let is_silent = matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
         let period = if is_silent && !is_hosted { self.ever() } else { period };
-        let end = |one: PartitionTruth<'_>| one.replica(broker).map(|own| own.log_end..=own.log_end);
+        let end = |one: PartitionTruth<'_>| one.replica(broker).map(|own| own.log_end..=own.peak_end);
         let is_true = period.spans(log_end, |truth| truth.partition(name).into_iter().filter_map(end));
         self.check("log end", replica, log_end, is_true);
 
+        let period = if replica.has_leader || is_hosted { period } else { self.ever() };
         let bounds = |one: PartitionTruth<'_>| lag_bounds(one, broker, is_hosted);
         let is_true = period.spans_lag(replica.behind, |truth| truth.partition(name).into_iter().filter_map(bounds));
         self.check("replica lag", replica, replica.behind, is_true);
@@ -291,20 +307,21 @@ pub(super) fn is_silent(truth: &Truth, id: BrokerId) -> bool {
     !truth.is_observable(id) || truth.fencing(id).any(|fenced| fenced)
 }
 
-fn has_role(partition: PartitionTruth<'_>, broker: BrokerId, role: ReplicaSyncStatus, is_hosted: bool) -> bool {
+fn has_role(partition: PartitionTruth<'_>, shown: ShownReplica<'_>, brokers: &BrokerEvidence, is_hosted: bool) -> bool {
+    let ShownReplica { broker, role, .. } = shown;
     let truth = partition.truth;
     let has_power = |power| truth.node_is(broker, |node| node.power == power);
-    let is_dead = if is_hosted { has_power(SimProcessState::Off) } else { is_silent(truth, broker) };
+    let is_dead = if is_hosted { has_power(SimProcessState::Off) } else { brokers.may_be_silent(broker) };
     let is_in_isr = partition.state.isr.contains(&broker);
     match role {
-        ReplicaSyncStatus::Leader => partition.serving_leader() == Some(broker),
-        ReplicaSyncStatus::InSync => is_in_isr && truth.runs(broker),
+        ReplicaSyncStatus::Leader => partition.leader == Some(broker) && brokers.may_answer(truth, broker),
+        ReplicaSyncStatus::InSync => is_in_isr && (truth.runs(broker) || brokers.may_answer(truth, broker)),
         ReplicaSyncStatus::OutOfSync => partition.is_out_of_sync(broker),
         ReplicaSyncStatus::CatchingUp => partition.is_out_of_sync(broker) && partition.fetches(broker),
         ReplicaSyncStatus::Truncating => partition.acting(broker, ReplicaRole::Truncating).is_some(),
         ReplicaSyncStatus::Dead => is_dead,
         ReplicaSyncStatus::LastComplete => is_dead && (is_in_isr || partition.state.elr.contains(&broker)),
-        ReplicaSyncStatus::Starting => (truth.runs(broker) || !is_hosted) && !truth.is_observable(broker),
+        ReplicaSyncStatus::Starting => (truth.runs(broker) || !is_hosted) && brokers.may_not_answer(truth, broker),
         ReplicaSyncStatus::StaleLeader => is_stale_leader(partition, broker),
         ReplicaSyncStatus::Suspended => has_power(SimProcessState::Suspended),
     }
@@ -320,11 +337,16 @@ fn lag_bounds(partition: PartitionTruth<'_>, broker: BrokerId, is_hosted: bool) 
 
     // The epochs of a log are known only to a hosted console, and only once its leader runs. Otherwise the log ends are compared.
     let knows_epochs = is_hosted && partition.leader_state().is_some();
-    let own_end = partition.replica(broker)?.log_end;
-    let highest = if knows_epochs { *shared.end() } else { own_end };
+    let own = partition.replica(broker)?;
+    let own_end = own.log_end;
+    let highest = if knows_epochs { *shared.end() } else { own.peak_end };
 
     // A client cannot read the log of a broker that is down, so without a leader its lag is a lower bound.
     let is_end_readable = is_hosted || partition.observable_leader().is_some();
     let least_end = if is_end_readable { end } else { own_end.min(end) };
-    Some(LagBounds { position: *shared.start()..=highest, end: least_end..=end })
+
+    // It can have read the leader's log end before the election. Without one, a lag counts up to the highest.
+    let peaks = partition.state.replicas.iter().filter_map(|id| partition.replica(*id)).map(|replica| replica.peak_end);
+    let most_end = if knows_epochs { end } else { peaks.fold(end, i64::max) };
+    Some(LagBounds { position: *shared.start()..=highest, end: least_end..=most_end })
 }

@@ -33,17 +33,18 @@ impl Judge<'_> {
         let is_old = !self.tolerances.is_hosted && self.just_now().any(|truth| is_silent(truth, *broker));
         let period = if is_old { self.ever() } else { self.just_now() };
         let was = |holds: &dyn Fn(PartitionTruth<'_>) -> bool| period.any(|truth| truth.may_be(name, holds));
-        let log_end = |one: PartitionTruth<'_>| one.replica(*broker).map_or(0, |own| own.log_end);
+        let log_end = |one: PartitionTruth<'_>| one.replica(*broker).map_or(0, |own| own.peak_end);
         let is_stored = |one: PartitionTruth<'_>| log_end(one) >= offsets.end;
         let lacks_last =
             |one: PartitionTruth<'_>| one.shared_end(*broker).is_some_and(|end| *end.start() < offsets.end);
         match cell.state {
             SceneRecordState::Committed => {
-                // A client cannot see that the log of a follower diverges.
-                let is_shared = |one: PartitionTruth<'_>| match self.tolerances.is_hosted {
-                    true => one.shared_end(*broker).is_some_and(|end| *end.end() >= offsets.end),
-                    false => is_stored(one),
-                };
+                // A client cannot see that the log of a follower diverges. A leader that is down can have lost committed records.
+                let is_shared =
+                    |one: PartitionTruth<'_>| match self.tolerances.is_hosted && one.leader_state().is_some() {
+                        true => one.shared_end(*broker).is_some_and(|end| *end.end() >= offsets.end),
+                        false => is_stored(one),
+                    };
                 let is_committed = |one: PartitionTruth<'_>| {
                     one.truth.high_watermark(one.id).is_some_and(|end| *end.end() >= offsets.end)
                 };

@@ -2,8 +2,8 @@
 //!
 //! Not here: events that change nothing in the cluster's health, such as a mark or a new setting.
 
-use super::findings::{has_uncommitted, is_out_of_service, may_get_no_answer_from_controller};
-use super::history::{PastEvent, Period};
+use super::findings::{is_out_of_service, may_get_no_answer_from_controller, may_stall};
+use super::history::PastEvent;
 use super::judge::Judge;
 use super::replicas::is_silent;
 use super::truth::Truth;
@@ -101,14 +101,23 @@ impl Judge<'_> {
         Some(match shown.kind {
             // Without a broker, it is about a consumer that a command has slowed down.
             Kind::Suspended | Kind::Resumed if shown.broker.is_none() => return None,
-            Kind::BrokerDied if !is_hosted => node_was(&is_silent),
+            // A client knows of a dedicated controller only through brokers, and notices their return late.
+            Kind::BrokerDied if !is_hosted => {
+                let is_controller =
+                    shown.broker.is_some_and(|id| self.now().node_is(id, |node| node.is_dedicated_controller));
+                node_was(&is_silent)
+                    || is_controller && self.now().brokers().all(|id| until_then.any(|truth| !truth.is_observable(id)))
+            }
             Kind::BrokerUp if !is_hosted => node_was(&|truth, id| truth.runs(id)),
             Kind::BrokerUp => {
                 then.any(|last| {
                     // A broker that resumes before it is fenced is up without any event.
                     let was_out =
                         |id: BrokerId| then.any(|truth| truth.at_ms < last.at_ms && is_out_of_service(truth, id));
-                    last.nodes.keys().any(|id| is_meant(*id) && !is_out_of_service(last, *id) && was_out(*id))
+                    let is_up = |id: BrokerId| {
+                        !is_out_of_service(last, id) || last.is_observable(id) && last.fencing(id).next() == Some(false)
+                    };
+                    last.nodes.keys().any(|id| is_meant(*id) && is_up(*id) && was_out(*id))
                 }) || self.has_event(shown)
             }
             // A group is also said to be stable or empty since the console first saw it.
@@ -129,21 +138,40 @@ impl Judge<'_> {
             Kind::DiskSlow => until_then.any(|truth| truth.nodes.values().any(|node| node.has_faulty_disk)),
             Kind::ControllerLost if is_hosted => then.any(|truth| !truth.has_working_quorum()),
             Kind::ControllerLost => then.any(may_get_no_answer_from_controller),
-            Kind::HighWatermarkStalled => then.any(|truth| {
-                let mut names = truth.partition_names().into_iter();
-                names.any(|name| shown.partition.is_none_or(|one| *one == name) && truth.may_be(&name, has_uncommitted))
-            }),
-            // An election has two times: that of the decision, and that of its commit.
-            Kind::LeaderElected => self.has_event(shown) || commits_election(then, shown),
-            Kind::Fenced
-            | Kind::LeaderLost
-            | Kind::ControllerElected
-            | Kind::CandidateStands
-            | Kind::IsrShrunk
-            | Kind::IsrExpanded
-            | Kind::Truncated => self.has_event(shown),
+            Kind::HighWatermarkStalled => self.had_stall(shown),
+            // A decision of the controller has two times: its own, and that of its commit.
+            Kind::LeaderElected | Kind::LeaderLost | Kind::Fenced | Kind::IsrShrunk | Kind::IsrExpanded => {
+                self.has_event(shown) || self.has_commit(shown)
+            }
+            // The leader of the quorum answers clients only once it is active.
+            Kind::ControllerElected => {
+                let is_active = |truth: &Truth| truth.controller.is_some_and(is_meant);
+                self.has_event(shown) || !is_hosted && then.any(is_active) && !then.all(is_active)
+            }
+            Kind::CandidateStands | Kind::Truncated => self.has_event(shown),
             _ => return None,
         })
+    }
+
+    /// Whether a high watermark was below the log end at that time.
+    fn had_stall(&self, shown: &ShownEvent<'_>) -> bool {
+        // A stall begins between two samples.
+        let period =
+            self.history.period(*shown.time_ms.start(), shown.time_ms.end() + self.tolerances.view_interval_ms);
+        period.any(|truth| {
+            let mut names = truth.partition_names().into_iter();
+            names.any(|name| shown.partition.is_none_or(|one| *one == name) && truth.may_be(&name, may_stall))
+        })
+    }
+
+    /// Whether the metadata has got such a change at that time. A client sees it only when a broker has applied it.
+    fn has_commit(&self, shown: &ShownEvent<'_>) -> bool {
+        let (from_ms, until_ms) = shown.time_ms.clone().into_inner();
+        let is_applied =
+            |truth: &&Truth| self.tolerances.is_hosted || truth.nodes.values().all(|node| !node.has_old_metadata);
+        let applied_ms = self.history.period(0, from_ms).samples().find(is_applied).map_or(0, |truth| truth.at_ms);
+        let period = self.history.period(applied_ms, until_ms);
+        period.samples().zip(period.samples().skip(1)).any(|(after, before)| commits_change(before, after, shown))
     }
 
     /// Whether a broker has reported such an event at that time.
@@ -160,17 +188,27 @@ impl Judge<'_> {
     }
 }
 
-/// Whether the metadata has a new leader at the end of a period.
-fn commits_election(period: Period<'_>, shown: &ShownEvent<'_>) -> bool {
-    let (Some(last), Some(first)) = (period.samples().next(), period.samples().last()) else { return false };
-    let mut names = last.partition_names().into_iter().filter(|name| shown.partition.is_none_or(|one| one == name));
+/// Whether the committed metadata of two samples differs by an event.
+fn commits_change(before: &Truth, after: &Truth, shown: &ShownEvent<'_>) -> bool {
+    let is_meant = |id: BrokerId| shown.broker.is_none_or(|broker| broker == id);
+    if shown.kind == Kind::Fenced {
+        return after.brokers().any(|id| {
+            is_meant(id) && [before, after].map(|truth| truth.fencing(id).next()) == [Some(false), Some(true)]
+        });
+    }
+
+    let mut names = after.partition_names().into_iter().filter(|name| shown.partition.is_none_or(|one| one == name));
     names.any(|name| {
-        let before = first.partition(&name).first().map(|one| one.state);
-        let after = last.partition(&name).first().map(|one| one.state);
-        before.zip(after).is_some_and(|(before, after)| {
-            let is_meant = after.leader.is_some_and(|leader| shown.broker.is_none_or(|broker| broker == leader));
-            after.leader_epoch > before.leader_epoch && is_meant
-        })
+        let [Some(old), Some(new)] = [before, after].map(|truth| truth.partition(&name).first().map(|one| one.state))
+        else {
+            return false;
+        };
+        match shown.kind {
+            Kind::LeaderElected => new.leader_epoch > old.leader_epoch && new.leader.is_some_and(is_meant),
+            Kind::LeaderLost => new.leader_epoch > old.leader_epoch && new.leader.is_none(),
+            Kind::IsrShrunk => old.isr.iter().any(|id| !new.isr.contains(id)),
+            _ => new.isr.iter().any(|id| !old.isr.contains(id)),
+        }
     })
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Invariant: it uses nothing of the observer or the assessment.
 
+use super::history::hull;
 use crate::world::disk::SimDiskPartitionLog;
 use crate::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordState};
@@ -32,14 +33,16 @@ const UNCOMMITTED_DECISION_MS: u64 = 1_000;
 /// A hosted broker reports new metadata within this time, unless it ends first, in milliseconds.
 const REPORT_DELAY_MS: u64 = 200;
 /// How many earlier versions of the metadata a console may be left with when the quorum fails.
-const EARLIER_IMAGES_MAX: usize = 8;
+const EARLIER_IMAGES_MAX: usize = 32;
+/// A follower catches up for this long after its log has grown, in milliseconds.
+const CATCHING_UP_MS: u64 = 1_500;
 
 /// The cluster at one moment.
 #[derive(Debug)]
 pub(super) struct Truth {
     pub(super) at_ms: u64,
     /// The console needs no link to observe the cluster.
-    is_hosted: bool,
+    pub(super) is_hosted: bool,
     pub(super) nodes: BTreeMap<BrokerId, NodeTruth>,
     /// The active controller of the newest epoch.
     pub(super) controller: Option<BrokerId>,
@@ -49,6 +52,8 @@ pub(super) struct Truth {
     images: Vec<Arc<MetadataImage>>,
     /// The committed versions of the last [`REPORT_DELAY_MS`], each with the time at which the next one replaced it.
     replaced_images: Vec<(u64, Arc<MetadataImage>)>,
+    /// When the console was last unable to get the controller's metadata.
+    unreachable_at_ms: Option<u64>,
     /// The leaders that a controller has just chosen, and that the metadata does not have yet.
     decided_leaders: BTreeMap<PartitionId, Option<BrokerId>>,
     replicas: BTreeMap<PartitionId, BTreeMap<BrokerId, ReplicaTruth>>,
@@ -75,6 +80,8 @@ pub(super) struct NodeTruth {
     /// It runs, and is the leader of the quorum as far as it knows.
     pub(super) leads_quorum: bool,
     pub(super) has_faulty_disk: bool,
+    /// It serves clients, and has not applied the newest metadata.
+    pub(super) has_old_metadata: bool,
 }
 
 #[derive(Debug)]
@@ -82,6 +89,10 @@ pub(super) struct ReplicaTruth {
     /// Its state in the broker; `None` unless the process runs.
     pub(super) state: Option<ReplicaStateReport>,
     pub(super) log_end: i64,
+    /// The highest log end that it may have had since the last sample. It is higher than `log_end` after a truncation or a crash.
+    pub(super) peak_end: i64,
+    /// When its log has last grown while it was a follower.
+    fetched_at_ms: Option<u64>,
     /// For each possible leader, the offset up to which both logs have the same records.
     shared_ends: Vec<(BrokerId, RangeInclusive<i64>)>,
 }
@@ -94,6 +105,7 @@ pub(super) struct GroupTruth {
     pub(super) offsets_partition: PartitionName,
     pub(super) members: usize,
     pub(super) is_stable: bool,
+    pub(super) is_share_group: bool,
     /// The committed offsets. A share group has finished some records after its start offset, so its position is a range.
     pub(super) positions: BTreeMap<PartitionId, RangeInclusive<i64>>,
     /// The partitions that its members own.
@@ -106,6 +118,8 @@ pub(super) struct TransactionTruth {
     pub(super) since_ms: u64,
     /// Its start by the wall clock of its coordinator, which tells it from the next one.
     started_at_ms: i64,
+    /// Its start by that stamp and the clock of the simulator. It differs from `since_ms` if a clock is skewed, which no console can know.
+    pub(super) stamped_since_ms: i64,
     pub(super) has_coordinator: bool,
 }
 
@@ -115,6 +129,10 @@ pub(super) struct ProgressSinceSample {
     /// The last high watermark of the newest leader epoch, with that epoch.
     high_watermarks: BTreeMap<PartitionId, (i32, i64)>,
     decisions: BTreeMap<PartitionId, LeaderDecision>,
+    /// The highest offset after a batch that a leader has appended.
+    appended_ends: BTreeMap<PartitionId, i64>,
+    /// The log ends before truncations.
+    truncated_ends: BTreeMap<(PartitionId, BrokerId), i64>,
 }
 
 #[derive(Debug)]
@@ -125,8 +143,21 @@ struct LeaderDecision {
 }
 
 impl ProgressSinceSample {
-    pub(super) fn on_event(&mut self, at_ms: u64, event: &EventKind) {
+    /// Forgets what only describes the time before a sample.
+    pub(super) fn on_sample(&mut self) {
+        self.appended_ends.clear();
+        self.truncated_ends.clear();
+    }
+
+    pub(super) fn on_event(&mut self, at_ms: u64, reporter: BrokerId, event: &EventKind) {
         match *event {
+            EventKind::Appended { partition, last, .. } => {
+                let end = self.appended_ends.entry(partition).or_default();
+                *end = (last + 1).max(*end);
+            }
+            EventKind::Truncated { partition, from, .. } => {
+                _ = self.truncated_ends.entry((partition, reporter)).or_insert(from)
+            }
             EventKind::HighWatermark { partition, leader_epoch, offset }
             | EventKind::BecameLeader { partition, leader_epoch, high_watermark: offset, .. } => {
                 let newest = self.high_watermarks.entry(partition).or_insert((leader_epoch, offset));
@@ -180,6 +211,16 @@ impl<'a> PartitionTruth<'a> {
         self.leader_state().filter(|leader| leader.log_end > leader.high_watermark).map(|leader| leader.high_watermark)
     }
 
+    /// A new leader tells clients no high watermark until it has reached the start of its epoch (KIP-207).
+    pub(super) fn has_observable_high_watermark(self) -> bool {
+        let is_readable = |leader: &ReplicaStateReport| {
+            leader.leader_epoch >= self.state.leader_epoch
+                && (self.truth.is_hosted
+                    || leader.epochs.last().is_none_or(|(_, start)| *start <= leader.high_watermark))
+        };
+        self.observable_leader().is_some() && self.leader_state().is_some_and(is_readable)
+    }
+
     pub(super) fn is_out_of_sync(self, broker: BrokerId) -> bool {
         self.state.replicas.contains(&broker) && !self.state.isr.contains(&broker)
     }
@@ -199,17 +240,23 @@ impl<'a> PartitionTruth<'a> {
         state.is_some_and(|state| state.leader_epoch >= self.state.leader_epoch)
     }
 
-    /// Whether a replica follows a leader that runs, over a link that delivers.
+    /// Whether a replica follows a leader that runs, over a link that delivers, or has just fetched records.
     pub(super) fn fetches(self, broker: BrokerId) -> bool {
         let reaches_leader = self.leader.is_some_and(|leader| !self.truth.is_link_blocked(leader, broker));
-        self.follows(broker) && self.leader_state().is_some() && reaches_leader
+        let fetched_at_ms = self.replica(broker).and_then(|replica| replica.fetched_at_ms);
+        let has_fetched = fetched_at_ms.is_some_and(|at_ms| self.truth.at_ms <= at_ms + CATCHING_UP_MS);
+        self.follows(broker) && (has_fetched || self.leader_state().is_some() && reaches_leader)
     }
 
     /// The offset up to which a replica has the leader's records. Without a leader, no record is known to diverge.
     pub(super) fn shared_end(self, broker: BrokerId) -> Option<RangeInclusive<i64>> {
         let replica = self.replica(broker)?;
         let shared = replica.shared_ends.iter().find(|(leader, _)| Some(*leader) == self.leader);
-        Some(shared.map_or(replica.log_end..=replica.log_end, |(_, end)| end.clone()))
+        let (least, most) = shared.map_or((replica.log_end, replica.log_end), |(_, end)| end.clone().into_inner());
+
+        // The leader has forgotten the epochs below its log start, so nothing tells records there apart.
+        let deleted_end = self.leader_state().map_or(0, |leader| leader.log_start.min(replica.log_end));
+        Some(least..=most.max(deleted_end))
     }
 }
 
@@ -337,11 +384,16 @@ impl Truth {
         let mut truth = Truth {
             at_ms: world.now.as_millis(),
             is_hosted,
-            nodes: world.nodes.iter().map(|(id, node)| (*id, read_node(world, node))).collect(),
+            nodes: world
+                .nodes
+                .iter()
+                .map(|(id, node)| (*id, read_node(world, node, newest.map_or(0, |image| image.end_offset))))
+                .collect(),
             controller: controllers.max_by_key(|(_, broker)| broker.quorum().epoch()).map(|(id, _)| id),
             links: read_links(world),
             images: newest.into_iter().cloned().collect(),
             replaced_images: Vec::new(),
+            unreachable_at_ms: previous.and_then(|previous| previous.unreachable_at_ms),
             decided_leaders: BTreeMap::new(),
             replicas: BTreeMap::new(),
             high_watermarks: BTreeMap::new(),
@@ -362,7 +414,11 @@ impl Truth {
             .filter(|(at_ms, _)| truth.at_ms <= at_ms + REPORT_DELAY_MS);
         truth.replaced_images = recent.cloned().chain(replaced).collect();
 
-        if !truth.reaches_controller() {
+        // The last sample was in force until now. A controller that ends at once has reported nothing.
+        if !truth.reaches_controller() || previous.is_some_and(|previous| !previous.reaches_controller()) {
+            truth.unreachable_at_ms = Some(truth.at_ms);
+        }
+        if truth.unreachable_at_ms.is_some_and(|at_ms| truth.at_ms <= at_ms + REPORT_DELAY_MS) {
             let of_processes = running(world).filter(|(_, broker)| broker.serves_clients());
             let earlier = earlier_images
                 .iter()
@@ -380,6 +436,7 @@ impl Truth {
         }
 
         truth.read_replicas(world);
+        previous.into_iter().for_each(|previous| truth.read_log_changes(previous, progress));
         truth.read_high_watermarks(previous, progress);
         truth.read_groups(world, image, previous);
         truth.read_transactions(world, image, previous);
@@ -402,7 +459,8 @@ impl Truth {
                 let own = log_of(*broker);
                 let others = brokers.iter().filter(|other| *other != broker && leaders.contains(&(id, **other)));
                 let shared_ends = others.map(|leader| (*leader, shared_end(own, log_of(*leader)))).collect();
-                (*broker, ReplicaTruth { state: None, log_end: own.map_or(0, |log| log.end_offset), shared_ends })
+                let log_end = own.map_or(0, |log| log.end_offset);
+                (*broker, ReplicaTruth { state: None, log_end, peak_end: log_end, fetched_at_ms: None, shared_ends })
             };
             self.replicas.insert(id, brokers.iter().map(read).collect());
         }
@@ -412,6 +470,44 @@ impl Truth {
                 if let Some(replica) = self.replicas.get_mut(&state.partition).and_then(|all| all.get_mut(&id)) {
                     replica.state = Some(state);
                 }
+            }
+        }
+    }
+
+    /// Adds the last records of the partitions that are deleted by the next sample.
+    pub(super) fn add_last_records(&mut self, next: &Truth, progress: &ProgressSinceSample) {
+        for (id, replicas) in self.replicas.iter_mut().filter(|(id, _)| !next.replicas.contains_key(id)) {
+            let Some(&end) = progress.appended_ends.get(id) else { continue };
+            replicas.values_mut().for_each(|replica| replica.peak_end = replica.peak_end.max(end));
+            if let Some((range, (_, last))) = self.high_watermarks.get_mut(id).zip(progress.high_watermarks.get(id)) {
+                *range = hull(range, &(*last..=*last));
+            }
+        }
+    }
+
+    /// Notes how each log has changed since the previous sample.
+    fn read_log_changes(&mut self, previous: &Truth, progress: &ProgressSinceSample) {
+        for (id, replicas) in &mut self.replicas {
+            let written_end = previous.highest_log_end(*id).max(progress.appended_ends.get(id).copied().unwrap_or(0));
+            for (broker, replica) in replicas {
+                let node = self.nodes.get(broker);
+                let has_ended = previous.node_is(*broker, |before| {
+                    before.power != SimProcessState::Off
+                        && node.is_none_or(|now| {
+                            now.power == SimProcessState::Off || now.incarnation != before.incarnation
+                        })
+                });
+                let before = previous.replicas.get(id).and_then(|all| all.get(broker));
+                let truncated_end = progress.truncated_ends.get(&(*id, *broker)).copied();
+                let is_deleted =
+                    truncated_end.is_none() && before.is_some_and(|before| before.log_end > replica.log_end);
+                let dropped_end = if has_ended || is_deleted { Some(written_end) } else { truncated_end };
+                replica.peak_end = replica.log_end.max(dropped_end.unwrap_or(0));
+
+                let follows = replica.state.as_ref().is_some_and(|state| state.role == ReplicaRole::Follower);
+                let has_fetched = follows && replica.log_end > before.map_or(0, |before| before.log_end);
+                replica.fetched_at_ms =
+                    if has_fetched { Some(self.at_ms) } else { before.and_then(|before| before.fetched_at_ms) };
             }
         }
     }
@@ -436,7 +532,11 @@ impl Truth {
         for (id, broker) in running(world) {
             for group in broker.group_coordinators().snapshot(broker.metadata_image(), &broker.config().cluster) {
                 let is_coordinator = coordinator_of(image, &group.group) == Some(id);
-                if is_coordinator || !self.groups.contains_key(&group.group) {
+
+                // Without a successor, a client with old metadata still finds the former one.
+                let is_former = !self.is_hosted
+                    && coordinator_of(image, &group.group).is_none_or(|present| !self.is_observable(present));
+                if is_coordinator || is_former || !self.groups.contains_key(&group.group) {
                     let read = self.read_group(world, image, &group);
                     let has_coordinator = is_coordinator && self.is_observable(id);
                     self.groups.insert(group.group, GroupTruth { has_coordinator, ..read });
@@ -454,13 +554,26 @@ impl Truth {
             }
         }
 
-        if group.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE) {
+        let is_share_group = group.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
+        if is_share_group {
             positions = self.groups.get(&group.group).map(|known| known.positions.clone()).unwrap_or_default();
-            for share in running(world).flat_map(|(_, broker)| broker.share_partition_snapshots(&group.group)) {
-                let is_waiting = |state| matches!(state, ShareRecordState::Available | ShareRecordState::Acquired);
-                let is_contiguous = share.ranges.iter().all(|range| is_waiting(range.state));
-                positions.insert(share.partition, share.start..=if is_contiguous { share.start } else { share.end });
+            let mut reported: BTreeMap<PartitionId, RangeInclusive<i64>> = BTreeMap::new();
+            let mut add = |id, position: RangeInclusive<i64>| {
+                _ = reported.entry(id).and_modify(|known| *known = hull(known, &position)).or_insert(position.clone())
+            };
+            for (_, broker) in running(world) {
+                for share in broker.share_partition_snapshots(&group.group) {
+                    let is_waiting = |state| matches!(state, ShareRecordState::Available | ShareRecordState::Acquired);
+                    let is_contiguous = share.ranges.iter().all(|range| is_waiting(range.state));
+                    add(share.partition, share.start..=if is_contiguous { share.start } else { share.end });
+                }
+
+                // A leader stores its progress a little later.
+                for stored in broker.stored_share_progress().into_iter().filter(|stored| stored.group == group.group) {
+                    add(stored.partition, stored.start..=stored.start + stored.finished);
+                }
             }
+            positions.extend(reported);
         }
 
         let owned = group.members.iter().flat_map(|member| &member.owns);
@@ -468,6 +581,7 @@ impl Truth {
             has_coordinator: true,
             offsets_partition: PartitionName::new(OFFSETS_TOPIC, group.partition),
             members: group.members.len(),
+            is_share_group,
             is_stable: group.consumer.as_ref().map_or(group.state == ClassicGroupState::Stable, |consumer| {
                 consumer.state == ConsumerGroupState::Stable
             }),
@@ -493,12 +607,16 @@ impl Truth {
                 let same = self.transactions.remove(&one.id).filter(|known| known.started_at_ms == started_at_ms);
                 if one.state.status == TransactionStatus::Ongoing {
                     // A new coordinator can find a transaction that its predecessor began a moment before it ended.
-                    let by_wall_clock = u64::try_from(started_at_ms - wall_time(Instant::ZERO).0).unwrap_or(0);
+                    let stamped_since_ms = started_at_ms - wall_time(Instant::ZERO).0;
+                    let by_wall_clock = u64::try_from(stamped_since_ms).unwrap_or(0);
                     let is_skewed = world.nodes.values().any(|node| node.skew_ms != 0) || by_wall_clock > self.at_ms;
                     let first_ms = if is_skewed { previous.at_ms } else { by_wall_clock.min(previous.at_ms) };
                     let since_ms = same.map_or(first_ms, |known| known.since_ms);
                     let has_coordinator = self.is_observable(node);
-                    self.transactions.insert(one.id, TransactionTruth { since_ms, started_at_ms, has_coordinator });
+                    self.transactions.insert(
+                        one.id,
+                        TransactionTruth { since_ms, started_at_ms, stamped_since_ms, has_coordinator },
+                    );
                 }
             }
         }
@@ -542,7 +660,7 @@ pub(super) fn newest_metadata(world: &World) -> Option<&Arc<MetadataImage>> {
     of_processes.max_by_key(|image| image.end_offset)
 }
 
-fn read_node(world: &World, node: &SimBroker) -> NodeTruth {
+fn read_node(world: &World, node: &SimBroker, metadata_end: i64) -> NodeTruth {
     let disk = FaultTarget::Disk(node.config.broker);
     NodeTruth {
         power: node.power,
@@ -553,6 +671,10 @@ fn read_node(world: &World, node: &SimBroker) -> NodeTruth {
         is_stopping: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
         leads_quorum: node.power == SimProcessState::On
             && node.broker.as_ref().is_some_and(|one| one.quorum().is_leader()),
+        has_old_metadata: node
+            .broker
+            .as_ref()
+            .is_some_and(|one| one.serves_clients() && one.metadata_image().end_offset < metadata_end),
         has_faulty_disk: node.has_disk_problem(world.now)
             || world.faults.injected().any(|fault| fault.target() == disk),
     }

@@ -91,7 +91,7 @@ impl SimObserver {
         if events.is_empty() && !is_due && !has_new_faults && !self.has_process_changed(world) {
             return;
         }
-        events.iter_mut().for_each(|event| world.remove_clock_drift_of_event(event));
+        events.iter_mut().for_each(|event| event.at = world.time_of_event(event));
         self.update_time(world);
         if has_new_faults {
             self.update_faults(world);
@@ -217,7 +217,11 @@ impl SimObserver {
                     world.remove_clock_drift(&mut snapshot);
                     self.observer.apply_snapshot(&snapshot);
                 }
-                _ => self.observer.read_selected_from_store(*id, &node.disk),
+                _ => {
+                    // A fault can change the disk of a broker that is down.
+                    self.observer.apply_stored_log_offsets(*id, &current_logs(&node.disk));
+                    self.observer.read_selected_from_store(*id, &node.disk);
+                }
             }
         }
         self.observer.set_client_traffic(world.client_traffic());

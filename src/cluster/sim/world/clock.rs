@@ -50,11 +50,9 @@ impl DriftingClock {
 }
 
 impl World {
-    /// Converts the time of a broker's event to the simulation's clock, so that the events of all brokers are on one axis.
-    pub(crate) fn remove_clock_drift_of_event(&self, event: &mut BrokerEvent) {
-        if let Some(node) = self.nodes.get(&event.id.broker) {
-            event.at = node.clock.to_sim_time(event.at).min(self.now);
-        }
+    /// The time of a broker's event by the simulation's clock.
+    pub(crate) fn time_of_event(&self, event: &BrokerEvent) -> Instant {
+        self.nodes.get(&event.id.broker).map_or(event.at, |node| node.clock.to_sim_time(event.at).min(self.now))
     }
 
     /// Converts the times in a broker's snapshot to the simulation's clock, so that a drift does not look like a slow link.

@@ -89,6 +89,9 @@ pub(crate) struct ObservedBroker {
     /// Whether its own last report calls it fenced. It serves clients only after it has learned that it is not.
     #[serde(default)]
     reports_fenced: bool,
+    /// The end of its own metadata when it first reported that it serves clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    serving_since_offset: Option<i64>,
     pub(crate) fenced_at_ms: Option<u64>,
     pub(crate) fencing: Option<CausalEventId>,
     /// When the controller will fence it without a further heartbeat, as the controller reported last.
@@ -97,6 +100,9 @@ pub(crate) struct ObservedBroker {
     pub(crate) outage: Option<BrokerOutage>,
     /// It came back and has not caught up yet.
     pub(crate) is_back: bool,
+    /// It has lost power in this or an earlier outage.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_lost_power: bool,
     /// Records that it has truncated since it came back.
     #[serde(rename = "cut")]
     pub(crate) truncated_records: u64,
@@ -142,11 +148,13 @@ impl ObservedBroker {
             state_event: None,
             was_unfenced: false,
             reports_fenced: false,
+            serving_since_offset: None,
             fenced_at_ms: None,
             fencing: None,
             session_ends_ms: None,
             outage: None,
             is_back: false,
+            has_lost_power: false,
             truncated_records: 0,
             quorum: None,
             broker_epoch: None,
@@ -211,12 +219,14 @@ impl ObservedBroker {
         if state == BrokerState::Starting {
             self.broker_epoch = None;
             self.was_unfenced = false;
+            self.serving_since_offset = None;
             self.quorum = None;
         }
         if !matches!(state, BrokerState::Running | BrokerState::Stopping) {
             self.next_wake = None;
         }
 
+        self.has_lost_power |= state == BrokerState::PowerLost;
         self.host_state = state;
         self.state_event = start_event.or(self.state_event);
     }
@@ -227,6 +237,8 @@ impl ObservedBroker {
         self.snapshot_at_ms = at_ms;
         self.broker_epoch = snapshot.broker_epoch;
         self.reports_fenced = snapshot.is_fenced;
+        self.serving_since_offset =
+            self.serving_since_offset.or(snapshot.serves_clients.then_some(snapshot.image.end_offset));
 
         // In an attached cluster it may not be known.
         if snapshot.quorum.epoch < 0 {
@@ -251,13 +263,15 @@ impl ObservedBroker {
     pub(crate) fn update_state(&mut self, at_ms: u64, image: &MetadataImage, is_attached: bool) -> bool {
         // The registration of an earlier process does not count.
         let registered = image.brokers.get(&self.id).filter(|known| self.broker_epoch == Some(known.broker_epoch));
+        let has_served = self.serving_since_offset.is_some_and(|offset| offset <= image.end_offset);
         let state = match (&self.host_state, registered) {
             (state, _) if self.is_controller_only => state.clone(),
             (BrokerState::Running, Some(known)) if !known.fenced && (self.was_unfenced || !self.reports_fenced) => {
                 self.was_unfenced = true;
                 BrokerState::Running
             }
-            (BrokerState::Running, _) if self.was_unfenced => BrokerState::Fenced,
+            // It can be unfenced and fenced again between two reports.
+            (BrokerState::Running, _) if self.was_unfenced || has_served => BrokerState::Fenced,
 
             // A broker of Kafka accepts no connection before it is unfenced for the first time.
             (BrokerState::Running, Some(_)) if is_attached => BrokerState::Fenced,
@@ -303,7 +317,9 @@ impl ObservedBroker {
     pub(crate) fn availability(&self) -> BrokerAvailability {
         match &self.state {
             // It is stopped before it has ever served.
-            BrokerState::Stopping if !self.was_unfenced => BrokerAvailability::Starting,
+            BrokerState::Stopping if !self.was_unfenced && self.serving_since_offset.is_none() => {
+                BrokerAvailability::Starting
+            }
             BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping => {
                 BrokerAvailability::Up { is_back: self.is_back }
             }

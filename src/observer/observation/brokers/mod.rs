@@ -133,6 +133,11 @@ impl ObservedBrokers {
         self.iter().filter(|node| node.state == BrokerState::Running && !node.is_controller_only).count()
     }
 
+    /// Whether a broker has finished its start, and answers clients.
+    pub(crate) fn has_serving_broker(&self) -> bool {
+        self.iter().any(|node| !node.is_controller_only && self.is_up(node.id))
+    }
+
     /// The running brokers whose disk has no space for records.
     pub(crate) fn with_full_disk(&self) -> Vec<BrokerId> {
         self.iter().filter(|node| node.has_full_disk()).map(|node| node.id).collect()

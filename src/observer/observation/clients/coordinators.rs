@@ -20,6 +20,8 @@ use std::sync::Arc;
 
 /// The topic that stores groups.
 const GROUPS_TOPIC: &str = "__consumer_offsets";
+/// A new coordinator has loaded and reported its groups within this time, unless it has a problem, in milliseconds.
+const COORDINATOR_MOVE_MS: u64 = 500;
 /// A transaction that is open for this long moves to the top, in milliseconds.
 const LONG_OPEN_MS: i64 = 1_000;
 /// The approximate sizes of a group, and of a transactional id, a share partition or one of its ranges.
@@ -82,6 +84,10 @@ impl ObservedCoordinators {
         self.groups.record_rebalance_event(group, event);
     }
 
+    pub(crate) fn record_load(&mut self, partition: i32, broker: BrokerId, at_ms: u64) {
+        self.groups.record_load(partition, broker, at_ms);
+    }
+
     /// Stores the lists of a snapshot. [`Self::update_groups`] follows once the partitions are up to date.
     pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         self.snapshots.apply_snapshot(snapshot);
@@ -124,6 +130,10 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
         self.partitions.by_name(topic, partition)?.high_watermark
     }
 
+    fn has_current_high_watermark(&self, topic: &str, partition: i32) -> bool {
+        self.partitions.by_name(topic, partition).is_none_or(|known| known.has_current_high_watermark())
+    }
+
     fn log_start(&self, topic: &str, partition: i32) -> Option<i64> {
         let partition = self.partitions.by_name(topic, partition)?;
         Some(partition.replica_report(partition.state.leader?)?.log_start)
@@ -138,6 +148,16 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
             return (is_up && !is_replaced).then_some(broker);
         }
         self.partitions.by_name(GROUPS_TOPIC, partition)?.reachable_leader(self.liveness)
+    }
+
+    fn is_coordinated_by(&self, partition: i32, broker: BrokerId) -> bool {
+        let is_moving = || {
+            self.partitions
+                .by_name(GROUPS_TOPIC, partition)
+                .is_some_and(|known| self.now_ms < known.leader_since_ms + COORDINATOR_MOVE_MS)
+                && is_broker_up(self.liveness, broker)
+        };
+        self.coordinator(partition).is_some_and(|coordinator| coordinator == broker || is_moving())
     }
 
     fn offsets_reported_ms(&self, group: &str) -> Option<u64> {

@@ -24,7 +24,7 @@ impl ClientReader<'_> {
             let report = partition.replica_report(partition.counted.leader?)?;
             (report.role == ReplicaRole::Leader).then_some(report.log_end)
         };
-        self.groups.commits_beyond_log_end(self.time.at_ms, self.report_delay_ms(), log_end)
+        self.groups.commits_beyond_log_end(&self.group_lookups(), self.report_delay_ms(), log_end)
     }
 
     /// Whether a commit seems to be beyond a log, and a later report has to confirm that.

@@ -114,6 +114,7 @@ fn empty_partition_view(name: PartitionName) -> GroupPartitionView {
         name,
         committed: None,
         end: None,
+        is_end_last_known: false,
         owner: None,
         follower: None,
         age: None,

@@ -139,7 +139,8 @@ impl Diagnoser<'_> {
         }
         let symptom = self.partition_symptom(self.partitions.find_to_catch_up(broker, self.io, self.is_attached)?);
 
-        let fetches = if self.is_attached { "has to fetch" } else { "fetches" };
+        let is_fetching = !self.is_attached && self.partitions.is_fetching_out_of_sync(broker);
+        let fetches = if is_fetching { "fetches" } else { "has to fetch" };
         let summary = format!("Broker {broker} is back, and {fetches} what it missed.");
         let suspects = vec![FaultSuspect::Broker { broker }];
         Some(certain_diagnosis(DiagnosisCause::CatchingUp, suspects, symptom, summary, known.since_ms))

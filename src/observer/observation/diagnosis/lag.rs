@@ -10,8 +10,8 @@ use super::certain_diagnosis;
 use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
-    ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupLagTrend, GroupState,
-    GroupSummaries, GroupsScreenData, RecordAge, STUCK_AFTER_MS, shorten_member_ids,
+    BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupLagTrend,
+    GroupState, GroupSummaries, GroupsScreenData, RecordAge, STUCK_AFTER_MS, shorten_member_ids,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -148,8 +148,11 @@ impl Diagnoser<'_> {
         };
 
         let records = format_number(lag);
-        let grows = if is_growing { ", and its lag grows" } else { "" };
+        // Nothing is written to a partition without a leader.
+        let grows = if is_growing && diagnosis.cause != DiagnosisCause::NoLeader { ", and its lag grows" } else { "" };
+        let is_last_known = self.groups.has_last_known_lag(name, &self.clients.group_lookups());
         diagnosis.symptom = match age {
+            _ if is_last_known => format!("{name} is {records} records behind by the last known offsets{grows}."),
             Some(age) => format!("{name} is {age} behind ({records} records){grows}."),
             None => format!("{name} is {records} records behind{grows}."),
         };
@@ -162,6 +165,7 @@ impl Diagnoser<'_> {
         Some(GroupLagDiagnosis {
             group: Arc::clone(&group.detail.name),
             lag,
+            is_last_known,
             behind_ms: age.map(RecordAge::ms),
             is_age_lower_bound: matches!(age, Some(RecordAge::AtLeast(_))),
             diagnosis,
@@ -288,11 +292,19 @@ impl Diagnoser<'_> {
         let lasts_ms = now_ms.saturating_sub(detail.stable_until_ms.unwrap_or(detail.since_ms)) / 1_000 * 1_000;
 
         let summary = match detail.state {
+            // A new coordinator is still loading the group.
+            GroupState::NoCoordinator
+                if self.brokers.get(detail.coordinator).is_some_and(|one| one.state == BrokerState::Running) =>
+            {
+                return None;
+            }
             GroupState::NoCoordinator => {
                 let broker = detail.coordinator;
                 let summary = "It has no coordinator, so it cannot commit.".to_owned();
                 return Some(LagCause::new(DiagnosisCause::BrokerDown, FaultSuspect::Broker { broker }, summary));
             }
+            // The members of a share group keep reading while others join or leave.
+            _ if detail.is_share_group() => return None,
             GroupState::Empty if now_ms >= detail.since_ms + COMMIT_DELAY_MS => return None,
             _ if count >= REBALANCES_MIN => {
                 format!("It has rebalanced {count} times in {}.", format_duration(REBALANCES_WINDOW_MS))

@@ -112,6 +112,11 @@ impl Observer {
             }
             EventKind::Truncated { partition, from, to, reason } => {
                 self.log_details.record_truncation(event.id.broker, *partition, *from, *to, at_ms);
+                self.update_partition(*partition, |partition| {
+                    partition.on_truncated(event.id.broker, *to);
+                    Some(())
+                });
+
                 // Other replicas have the records after a damaged range.
                 let is_repair = *reason == TruncationReason::Damaged;
                 if is_repair { None } else { self.on_truncated(event.id.broker, *partition, from - to) }
@@ -276,8 +281,11 @@ impl Observer {
                     format!("{group} is stable, generation {generation}, {members}"),
                 )
             }
-            GroupCoordinatorEvent::CoordinatorLoaded { .. }
-            | GroupCoordinatorEvent::CoordinatorUnloaded { .. }
+            GroupCoordinatorEvent::CoordinatorLoaded { partition, .. } => {
+                self.coordinators.record_load(partition.partition, event.broker, self.timeline.now_ms());
+                return None;
+            }
+            GroupCoordinatorEvent::CoordinatorUnloaded { .. }
             | GroupCoordinatorEvent::Empty { .. }
             | GroupCoordinatorEvent::Deleted { .. } => return None,
         })
@@ -385,7 +393,13 @@ impl Observer {
         let has_died = former.is_some_and(|former| {
             matches!(former.state, BrokerState::Killed | BrokerState::PowerLost | BrokerState::Crashed { .. })
         });
+
+        // A new controller can decide an epoch again that its predecessor has not committed.
+        let committed = self.metadata.image().partition(id).filter(|state| state.leader_epoch < epoch).cloned();
         let deposed = self.update_partition(id, |partition| {
+            if let Some(committed) = committed.filter(|_| epoch <= partition.state.leader_epoch) {
+                partition.revert_to_committed(committed);
+            }
             partition.record_election(mark, leader, epoch, reason, has_died);
             Some(partition.set_leader(mark.at_ms, leader, epoch))
         })?;

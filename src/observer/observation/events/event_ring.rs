@@ -514,8 +514,14 @@ impl EventRing {
                     || entry.is_ongoing_at(now_ms)
                     || entry.until_ms.is_some_and(|until| until >= from_ms))
         };
-        let shown: Vec<&ClusterEvent> = self.ring.iter().filter(is_shown).collect();
+        let mut shown: Vec<&ClusterEvent> = self.ring.iter().filter(is_shown).collect();
+
+        // What still lasts is dropped last, because it describes the present.
         let dropped = shown.len().saturating_sub(TIMELINE_MAX);
+        if dropped > 0 {
+            shown.sort_by_key(|entry| entry.is_ongoing_at(now_ms));
+            shown[dropped..].sort_by_key(|entry| entry.id);
+        }
         let mut events: Vec<TimelineEvent> =
             shown[dropped..].iter().map(|entry| entry.to_timeline_event(now_ms)).collect();
         events.sort_by_key(|event| event.at_ms);

@@ -21,7 +21,8 @@ impl Explainer<'_> {
             BrokerState::Fenced => (format!("Why is {name} fenced?"), broker.fencing),
             BrokerState::Starting => (format!("Why is {name} not up yet?"), broker.state_event),
             BrokerState::Suspended => (format!("Why is {name} silent?"), broker.state_event),
-            BrokerState::Running | BrokerState::Stopping => (format!("What is wrong with {name}?"), None),
+            BrokerState::Stopping => (format!("Why is {name} stopping?"), broker.state_event),
+            BrokerState::Running => (format!("What is wrong with {name}?"), None),
             _ => (format!("Why is {name} down?"), broker.fencing.or(broker.state_event)),
         };
         let mut explanation = self.build_explanation(question, from, None);

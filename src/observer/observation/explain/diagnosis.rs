@@ -43,8 +43,12 @@ fn observed_count(explanation: &CausalExplanation) -> usize {
 
 /// Inserts a measured cause at its own time, before its effects.
 fn insert_cause(explanation: &mut CausalExplanation, mut cause: CausalExplanationStep) {
-    use TimelineEventKind::{BrokerUp, Healed, IsrExpanded, Resumed};
-    let is_earlier = |step: &&CausalExplanationStep| !step.expected && step.at_ms + MEASUREMENT_DELAY_MS < cause.at_ms;
+    use TimelineEventKind::{BrokerUp, Healed, HighWatermarkStalled, IsrExpanded, Resumed};
+
+    // Only a stall can begin before its cause is measured. Every other effect takes a timeout.
+    let delay_ms =
+        |step: &CausalExplanationStep| if step.kind == HighWatermarkStalled { MEASUREMENT_DELAY_MS } else { 0 };
+    let is_earlier = |step: &&CausalExplanationStep| !step.expected && step.at_ms + delay_ms(step) < cause.at_ms;
     let mut index = explanation.steps.iter().take_while(is_earlier).count();
 
     // A chain of events can reach back into an earlier problem. If that had ended, it explains nothing.

@@ -74,7 +74,11 @@ impl Explainer<'_> {
 
         if explanation.steps.is_empty() && !explanation.truncated {
             let text = "It has been so since it was first seen.";
-            explanation.steps.push(observed_step(status.since_ms, TimelineEventKind::GroupStable, text));
+            let kind = match status.state {
+                GroupState::Stable | GroupState::Empty => TimelineEventKind::GroupStable,
+                _ => TimelineEventKind::GroupRebalances,
+            };
+            explanation.steps.push(observed_step(status.since_ms, kind, text));
         }
         Some(explanation)
     }

@@ -78,7 +78,7 @@ impl Explainer<'_> {
 
         if explanation.steps.is_empty() && !explanation.truncated {
             let text = "It has led since the partition was first seen.";
-            explanation.steps.push(observed_step(partition.leader_since_ms, TimelineEventKind::LeaderElected, text));
+            explanation.steps.push(observed_step(partition.leader_since_ms, TimelineEventKind::TopicChanged, text));
         }
         explanation
     }
@@ -106,8 +106,7 @@ impl Explainer<'_> {
                 format!("{missing} is fenced until its link to the controller is healed: then it joins the ISR.")
             }
             BrokerAvailability::Up { .. } => {
-                let (behind, _) = partition.replica_lag_and_divergence(missing);
-                let records = format_counted_noun(behind, "record");
+                let records = format_counted_noun(partition.replica_lag(missing), "record");
                 format!("{missing} fetches what it lacks, {records} now, and joins the ISR when it has caught up.")
             }
             BrokerAvailability::Starting => {

@@ -101,6 +101,9 @@ impl Observer {
             None => events.link_cause(event, cause),
         }
 
+        if state == BrokerState::Starting {
+            self.reset_replica_roles(id);
+        }
         self.refresh_brokers();
         event
     }
@@ -114,8 +117,9 @@ impl Observer {
             self.host.is_attached(),
         ) {
             self.changes.record_state_change();
-            self.apply_liveness_to_partitions();
         }
+        // The availability of a broker that stops can change without its state.
+        self.apply_liveness_to_partitions();
 
         let leader = self.brokers.quorum_leader();
         self.controller.set_active(leader, self.host.is_attached(), &mut self.timeline, &mut self.changes);

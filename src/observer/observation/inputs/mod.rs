@@ -35,6 +35,11 @@ impl Observer {
 
         self.brokers.sample_rates(moment.at_ms, &self.partitions, is_attached);
         self.partitions.topics_mut().sample_rates(moment.at_ms);
+
+        // Otherwise the next snapshot does this.
+        if !self.brokers.iter().any(|node| node.host_state.is_responsive()) {
+            self.revert_uncommitted_elections();
+        }
     }
 
     /// The same for a cluster whose time can stop or be slow while the wall clock runs.

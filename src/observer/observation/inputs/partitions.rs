@@ -8,6 +8,7 @@ use super::super::partitions::replica::ObservedReplica;
 use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_view::{PartitionSeverity, TimelineEventKind};
+use std::collections::BTreeSet;
 
 /// How far an event can be ahead of the metadata, in milliseconds. A decision that is not committed by then came from a controller
 /// that had already been replaced.
@@ -30,12 +31,29 @@ impl Observer {
                 Some(())
             });
         }
+
+        // A new log is gone after a power loss.
+        let stored: BTreeSet<PartitionId> = logs.iter().map(|log| log.partition).collect();
+        let has_records =
+            |partition: &&ObservedPartition| partition.replica_report(broker).is_some_and(|report| report.log_end > 0);
+        let reported = self.partitions.iter().filter(has_records).map(|partition| partition.id);
+        for id in reported.filter(|id| !stored.contains(id)).collect::<Vec<_>>() {
+            self.update_partition(id, |partition| partition.clear_replica(broker));
+        }
     }
 
     /// Empties the logs of a broker whose disk was replaced.
     pub(crate) fn clear_replicas(&mut self, broker: BrokerId) {
         for id in self.partition_ids() {
             self.update_partition(id, |partition| partition.clear_replica(broker));
+        }
+    }
+
+    /// Forgets the roles of the replicas of a broker that starts again.
+    pub(super) fn reset_replica_roles(&mut self, broker: BrokerId) {
+        let hosted = self.partitions.iter().filter(|partition| partition.replica_report(broker).is_some());
+        for id in hosted.map(|partition| partition.id).collect::<Vec<_>>() {
+            self.update_partition(id, |partition| partition.reset_role(broker));
         }
     }
 

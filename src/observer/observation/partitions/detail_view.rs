@@ -103,7 +103,7 @@ impl<'a> PartitionDetailReader<'a> {
             log_end: replica.log_end,
             in_isr: replica.in_isr,
             behind: replica.behind,
-            diverges_at: partition.divergence_offset(replica.broker),
+            diverges_at: partition.predicted_truncation(replica.broker),
             batches_from: log.map_or(0, |log| log.detail.from),
             // An attached cluster does not report batches.
             batches: log.filter(|_| !self.is_attached).map(|log| Arc::clone(&log.batches)),

@@ -61,11 +61,34 @@ impl Handovers {
             known.filter_map(|handover| Some((handover.start.filter(|start| *start <= offset)?, handover.cause)));
         below.min_by_key(|(start, _)| offset - start).map(|(_, cause)| cause)
     }
+
+    /// The same for a record of a known leader epoch. Unless an unclean election has dropped it, what counts is how its own leader has ended.
+    pub(crate) fn cause_of_loss_in_epoch(&self, offset: i64, leader_epoch: i32) -> Option<HandoverCause> {
+        let is_clean = |cause| matches!(cause, HandoverCause::Replaced | HandoverCause::LeaderDied);
+        let mut later = self.0.as_deref()?.iter().filter(|handover| handover.leader_epoch > leader_epoch);
+        let next = later.clone().next()?.cause;
+        let dropped_by = later
+            .find(|handover| handover.start.is_some_and(|start| start <= offset))
+            .map_or(next, |handover| handover.cause);
+        Some(if is_clean(dropped_by) && is_clean(next) { next } else { dropped_by })
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_records_of_a_zombie_are_not_lost_by_the_death_of_its_successor() {
+        let mut handovers = Handovers::default();
+        for (epoch, cause, start) in [(1, HandoverCause::Replaced, 43), (2, HandoverCause::LeaderDied, 69)] {
+            handovers.record_election(epoch, cause);
+            handovers.record_start(epoch, start);
+        }
+
+        assert_eq!(handovers.cause_of_loss_in_epoch(69, 0), Some(HandoverCause::Replaced));
+        assert_eq!(handovers.cause_of_loss_in_epoch(69, 1), Some(HandoverCause::LeaderDied));
+    }
 
     #[test]
     fn a_later_fault_does_not_change_the_cause_of_a_loss() {

@@ -670,6 +670,11 @@ impl ObservedPartitions {
         })
     }
 
+    /// Whether a broker has lately fetched records for a replica that is out of sync.
+    pub(super) fn is_fetching_out_of_sync(&self, broker: BrokerId) -> bool {
+        self.worst_first().any(|partition| partition.is_catching_up(broker))
+    }
+
     /// The sum of these records over the partitions without a leader.
     pub(super) fn count_unavailable(&self, records: &RecordsByPartition) -> u64 {
         if self.health_counts().no_leader == 0 {

@@ -269,13 +269,22 @@ impl ObservedPartition {
             _ if has_died => HandoverCause::LeaderDied,
             _ => HandoverCause::Replaced,
         };
-        self.handovers.record_election(epoch, cause);
+
+        // A new epoch of the same leader loses nothing.
+        if cause != HandoverCause::Replaced || leader != self.last_leader {
+            self.handovers.record_election(epoch, cause);
+        }
     }
 
-    /// The cause of the change of the leader that has lost the record at an offset.
-    pub(crate) fn cause_of_loss(&self, offset: i64) -> Option<HandoverCause> {
+    /// The cause of the change of the leader that has lost the record at an offset, which was written in `leader_epoch` if that is known.
+    pub(crate) fn cause_of_loss(&self, offset: i64, leader_epoch: Option<i32>) -> Option<HandoverCause> {
+        let cause = match leader_epoch {
+            Some(epoch) => self.handovers.cause_of_loss_in_epoch(offset, epoch),
+            None => self.handovers.cause_of_loss(offset),
+        };
+
         // Older recordings have only the last election.
-        self.handovers.cause_of_loss(offset).or(match self.election {
+        cause.or(match self.election {
             Some((_, PartitionElectionReason::Unclean)) => Some(HandoverCause::Unclean),
             Some((_, PartitionElectionReason::LastKnownLeader)) => Some(HandoverCause::LastKnownLeader),
             _ => None,
@@ -361,19 +370,19 @@ impl ObservedPartition {
     pub(crate) fn set_stored_offsets(&mut self, broker: BrokerId, log_start: i64, log_end: i64) {
         let Some(index) = self.replica_reports.iter().position(|report| report.broker == broker) else {
             if self.state.replicas.contains(&broker) {
-                self.replica_reports.push(ObservedReplica::from_store(
-                    broker,
-                    self.state.leader_epoch,
-                    log_start,
-                    log_end,
-                ));
+                let mut report = ObservedReplica::from_store(broker, self.state.leader_epoch, log_start, log_end);
+                report.assume_first_epoch();
+                self.replica_reports.push(report);
             }
             return;
         };
 
         // A follower whose log has grown since its last report has fetched, so its log is a prefix of that leader's.
+        // A former leader can also have written records of its own, unless it has handed over within the ISR.
         let report = &self.replica_reports[index];
-        if report.role != observe::ReplicaRole::Leader && log_end > report.log_end {
+        let has_only_fetched = !report.may_have_own_records()
+            || report.role != observe::ReplicaRole::Leader && self.state.isr.contains(&broker);
+        if has_only_fetched && log_end > report.log_end {
             let followed = self.replica_reports.iter().find_map(|other| other.epochs_through(report.leader_epoch));
             self.replica_reports[index].epochs = followed;
         }
@@ -382,6 +391,12 @@ impl ObservedPartition {
         report.log_start = log_start;
         report.log_end = log_end;
         report.persisted_end = report.persisted_end.min(log_end);
+        report.assume_first_epoch();
+    }
+
+    /// Notes that a broker starts again, and so has no role yet. `None` if it had reported no replica.
+    pub(crate) fn reset_role(&mut self, broker: BrokerId) -> Option<()> {
+        self.replica_report_mut(broker).map(ObservedReplica::reset_role)
     }
 
     /// Notes that a broker has lost its log together with its disk. `None` if it had reported none.
@@ -405,6 +420,12 @@ impl ObservedPartition {
         }
     }
 
+    pub(crate) fn on_truncated(&mut self, broker: BrokerId, log_end: i64) {
+        if let Some(report) = self.replica_report_mut(broker) {
+            report.truncate(log_end);
+        }
+    }
+
     fn replica_report_mut(&mut self, broker: BrokerId) -> Option<&mut ObservedReplica> {
         self.replica_reports.iter_mut().find(|report| report.broker == broker)
     }
@@ -424,6 +445,24 @@ impl ObservedPartition {
         report.is_some_and(|report| {
             report.role == observe::ReplicaRole::Leader && report.leader_epoch >= self.state.leader_epoch
         })
+    }
+
+    /// Whether the high watermark is from the present leader. Otherwise it is the last known one.
+    pub(crate) fn has_current_high_watermark(&self) -> bool {
+        self.counted.leader.is_some_and(|leader| self.has_taken_over(leader))
+    }
+
+    /// Whether a replica is out of sync, and has lately fetched records from the present leader.
+    pub(crate) fn is_catching_up(&self, broker: BrokerId) -> bool {
+        let fetches = |report: &ObservedReplica| {
+            // A log that is longer than the leader's has grown in another way.
+            report.is_catching_up
+                && report.leader_epoch >= self.state.leader_epoch
+                && Some(report.log_end) <= self.reference_log_end()
+        };
+        self.counted.leader.is_some()
+            && !self.state.isr.contains(&broker)
+            && self.replica_report(broker).is_some_and(fetches)
     }
 
     /// The log end offset that replicas are compared with: the leader's, or the highest.
@@ -557,25 +596,19 @@ impl ObservedPartition {
 
     /// The lag of a replica, in records.
     pub(crate) fn replica_lag(&self, broker: BrokerId) -> u64 {
-        let (lag, _) = self.replica_lag_and_divergence(broker);
-        lag
-    }
-
-    /// The lag of a replica in records, and how many of its own records it will truncate.
-    pub(crate) fn replica_lag_and_divergence(&self, broker: BrokerId) -> (u64, u64) {
-        let (Some(end), Some(report)) = (self.reference_log_end(), self.replica_report(broker)) else { return (0, 0) };
-        if self.state.leader == Some(broker) {
-            return (0, 0);
-        }
-
+        let (Some(end), Some(report)) = (self.reference_log_end(), self.replica_report(broker)) else { return 0 };
         let common_end = self.divergence_offset(broker).unwrap_or(report.log_end);
-        let unsigned = |records: i64| u64::try_from(records).unwrap_or(0);
-        (unsigned(end - common_end), unsigned(report.log_end - common_end))
+        u64::try_from(end - common_end).unwrap_or(0)
     }
 
-    /// The offset to which a replica will truncate its log. `None` if it will not, or if that is unknown, as it is until the leader
-    /// of the newest epoch has taken over.
-    pub(crate) fn divergence_offset(&self, broker: BrokerId) -> Option<i64> {
+    /// The offset to which a replica will truncate its log. Nothing is predicted while the leader is down: the next one may have these records.
+    pub(crate) fn predicted_truncation(&self, broker: BrokerId) -> Option<i64> {
+        self.counted.leader.and_then(|_| self.divergence_offset(broker))
+    }
+
+    /// The offset from which on a replica's records differ from the leader's. `None` if they do not, or if that is unknown, as it is until
+    /// the leader of the newest epoch has taken over.
+    fn divergence_offset(&self, broker: BrokerId) -> Option<i64> {
         let own = self.replica_report(broker)?;
         let leader = self.replica_report(self.state.leader.filter(|leader| *leader != broker)?)?;
         if leader.role != observe::ReplicaRole::Leader || leader.leader_epoch < self.state.leader_epoch {
@@ -627,7 +660,7 @@ impl ObservedPartition {
             report.role == observe::ReplicaRole::Leader && report.leader_epoch < self.state.leader_epoch
         }) {
             ReplicaSyncStatus::StaleLeader
-        } else if leader.is_some() && report.is_some_and(|report| report.is_catching_up) {
+        } else if self.is_catching_up(broker) {
             ReplicaSyncStatus::CatchingUp
         } else {
             ReplicaSyncStatus::OutOfSync
@@ -639,15 +672,15 @@ impl ObservedPartition {
         let leader = self.reachable_leader(liveness);
         let severity = self.counted.severity;
         let replica = |broker: &BrokerId| {
-            let (behind, to_truncate) = self.replica_lag_and_divergence(*broker);
             let report = self.replica_report(*broker);
+            let truncation = report.zip(self.predicted_truncation(*broker));
             ReplicaView {
                 broker: *broker,
                 role: self.replica_status(*broker, leader, liveness),
                 log_start: report.map_or(0, |report| report.log_start),
                 log_end: report.map(|report| report.log_end),
-                behind,
-                to_truncate,
+                behind: self.replica_lag(*broker),
+                to_truncate: truncation.map_or(0, |(report, offset)| report.log_end.abs_diff(offset)),
                 in_isr: self.state.isr.contains(broker),
             }
         };

@@ -32,6 +32,9 @@ pub(crate) struct ObservedReplica {
     /// When it was last seen to fetch, while it catches up.
     #[serde(skip)]
     fetched_at_ms: u64,
+    /// It has been the leader since this report, and has not truncated its log.
+    #[serde(skip)]
+    has_led_since: bool,
     /// `None` for an empty log, in an attached cluster, and in older recordings.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "crate::once::option")]
     pub(crate) epochs: Option<LogEpochs>,
@@ -57,6 +60,7 @@ impl ObservedReplica {
             size_bytes: report.size_bytes,
             is_catching_up: false,
             fetched_at_ms: 0,
+            has_led_since: false,
             epochs: known.or_else(new),
         }
     }
@@ -74,6 +78,7 @@ impl ObservedReplica {
             size_bytes: 0,
             is_catching_up: false,
             fetched_at_ms: 0,
+            has_led_since: false,
             epochs: None,
         }
     }
@@ -84,7 +89,9 @@ impl ObservedReplica {
             return;
         }
 
-        let has_grown = before.role != ReplicaRole::Leader && self.log_end > before.log_end;
+        let has_followed =
+            before.role == ReplicaRole::Follower && !before.has_led_since && before.leader_epoch == self.leader_epoch;
+        let has_grown = has_followed && self.log_end > before.log_end;
         let is_recent = before.is_catching_up && at_ms < before.fetched_at_ms + CATCHING_UP_MS.max(2 * poll_period_ms);
         if has_grown || is_recent {
             self.is_catching_up = true;
@@ -95,9 +102,36 @@ impl ObservedReplica {
     /// Notes a change of the role. The broker may end before its next report, and its role then explains what its store has.
     pub(super) fn set_role(&mut self, role: ReplicaRole, leader_epoch: i32) {
         if leader_epoch > self.leader_epoch {
+            self.has_led_since |= self.role == ReplicaRole::Leader;
             self.role = role;
             self.leader_epoch = leader_epoch;
         }
+    }
+
+    /// Forgets the role that it had in an earlier process.
+    pub(super) fn reset_role(&mut self) {
+        self.role = ReplicaRole::Idle;
+        self.has_led_since = false;
+        self.is_catching_up = false;
+    }
+
+    /// Sets the epochs of a log that has none reported, if all its records must be from the partition's first leader.
+    pub(super) fn assume_first_epoch(&mut self) {
+        if self.epochs.is_none() && self.leader_epoch == 0 && self.log_end > 0 {
+            self.epochs = Some(Arc::new(vec![(0, 0)]));
+        }
+    }
+
+    /// Whether records beyond the reported end may be its own, and not fetched ones.
+    pub(super) fn may_have_own_records(&self) -> bool {
+        self.role == ReplicaRole::Leader || self.has_led_since
+    }
+
+    /// Notes that it has truncated its log to match the leader's.
+    pub(super) fn truncate(&mut self, log_end: i64) {
+        self.has_led_since = false;
+        self.log_end = self.log_end.min(log_end);
+        self.persisted_end = self.persisted_end.min(log_end);
     }
 
     /// Notes that it has become the leader, and that its epoch begins at `log_end`.

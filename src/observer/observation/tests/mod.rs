@@ -193,6 +193,7 @@ impl FakeHost {
             at: Instant::from_millis(self.now_ms),
             broker_epoch: Some(i64::from(id.0)),
             is_fenced: false,
+            serves_clients: true,
             is_shutting_down: false,
             quorum,
             sessions: Vec::new(),
@@ -653,7 +654,14 @@ fn a_lost_record_is_shown_with_its_rule_and_a_gap_makes_counts_unknown() {
     host.ends.insert((broker_id(1), orders(0)), 5);
     let counts = LedgerView { acked: 9, readable: 7, lost: 2, ..LedgerView::default() };
     let partition = TopicPartition::new("orders", 0);
-    let loss = AckedRecordLoss { count: 2, partition, first_offset: 3, last_offset: 4, acks: Acks::Leader };
+    let loss = AckedRecordLoss {
+        leader_epoch: None,
+        count: 2,
+        partition,
+        first_offset: 3,
+        last_offset: 4,
+        acks: Acks::Leader,
+    };
     host.observer.set_ledger_report(Some(LedgerReport { counts, lost: Some(loss), ..LedgerReport::default() }));
     let view = host.view();
     let lost = view.health.lost.expect("two are lost");

@@ -11,7 +11,7 @@
 use super::layout::ClusterLayout;
 use super::state::ClientRow;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_record_age, pluralize};
+use crate::numbers::{UNKNOWN, format_count, format_record_age, mark_lower_bound, pluralize};
 use crate::pen::{Pen, longest_fitting, truncate_end, truncate_middle, width};
 use crate::screens::groups::state_glyph;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
@@ -174,7 +174,8 @@ fn draw_group(mut row: RowWriter<'_, '_>, columns: &GroupColumns, group: &GroupS
     row.x += columns.history;
 
     let lag = group.waiting_records.filter(|_| !group.row.is_lag_awaited).or(group.row.lag);
-    row.right(GroupColumns::LAG, &lag.map_or_else(|| unknown.to_owned(), format_count), strong);
+    let lag = lag.map(|lag| mark_lower_bound(format_count(lag), group.row.is_lag_lower_bound));
+    row.right(GroupColumns::LAG, lag.as_deref().unwrap_or(unknown), strong);
     row.right(columns.age, &group.age.map(format_record_age).unwrap_or_default(), dim);
     let with_cause = group.cause.map_or_else(|| trend.to_owned(), |cause| format!("{trend}: {}", cause.label()));
     row.rest(longest_fitting(&[&with_cause, trend], row.remaining()), theme.fg(role));

@@ -12,7 +12,7 @@ use super::GroupsPane;
 use super::layout::{self, AssignmentGridLayout};
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_offset, format_record_age, pluralize};
+use crate::numbers::{UNKNOWN, format_count, format_offset, format_record_age, mark_lower_bound, pluralize};
 use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::sparkline;
@@ -141,7 +141,10 @@ pub(super) fn draw_group_lag_table(pen: &mut Pen<'_>, model: &Model, group: &Gro
         let values = [
             (one.committed.map_or_else(unknown, format_offset), theme.fg(ColorRole::Dim)),
             (one.end.map_or_else(unknown, format_offset), theme.fg(ColorRole::Dim)),
-            (behind.map_or_else(unknown, format_count), theme.bold(role)),
+            (
+                behind.map_or_else(unknown, |lag| mark_lower_bound(format_count(lag), one.is_end_last_known)),
+                theme.bold(role),
+            ),
         ];
         for ((begin, end), (text, style)) in table.column_spans().zip(values) {
             pen.draw_text_right(begin, end, y, &text, style);

@@ -20,7 +20,7 @@ use crate::glyphs;
 use crate::key_binding::ScreenKeymap;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
-use crate::numbers::{LOADING, UNKNOWN, format_count, format_duration, format_lag, pluralize};
+use crate::numbers::{LOADING, UNKNOWN, format_count, format_duration, format_lag, mark_lower_bound, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_at_word_boundary, truncate_middle, width};
 use crate::screens::FilterPrompt;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
@@ -226,7 +226,8 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
     let unknown = if row.is_lag_awaited { LOADING } else { UNKNOWN };
     let stale =
         row.stale_lag.map(|stale| format!("{}, {} ago", format_lag(stale.records), format_duration(stale.age_ms)));
-    let lag_text = row.lag.map(format_lag).or(stale).unwrap_or_else(|| unknown.to_owned());
+    let lag = row.lag.map(|lag| mark_lower_bound(format_lag(lag), row.is_lag_lower_bound));
+    let lag_text = lag.or(stale).unwrap_or_else(|| unknown.to_owned());
     let style =
         theme.bold(if row.lag.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text });
     let from = pen.draw_text_right(state_at, end, y, &lag_text, style);
@@ -358,7 +359,8 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
     let states = state_sequence(group);
     let step = (area.width / states.len() as u16).max(8);
     let has_notes = area.height >= 2;
-    let is_stuck = group.stuck_summary(view.at_ms).is_some();
+    let stuck_since_ms = group.stuck_summary(view.at_ms).map(|stuck| view.at_ms.saturating_sub(stuck.stalled_ms));
+    let is_stuck = stuck_since_ms.is_some();
     for (at, (state, word, note)) in (0..).zip(states) {
         let x = area.x + at * step;
         let is_now = *state == group.state;
@@ -388,7 +390,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
                 (if width(&long) < step { long } else { short }, theme.fg(role))
             }
             (true, ..) => {
-                let long = format!(" {note}, {}", ago(group.since_ms));
+                let long = format!(" {note}, {}", ago(stuck_since_ms.unwrap_or(group.since_ms)));
                 let text = if width(&long) < step { long } else { format!(" for {}", ago(group.since_ms)) };
                 (text, theme.fg(role))
             }
@@ -511,7 +513,9 @@ fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, a
     }
     for (at, rebalance) in group.rebalances.iter().take(usize::from(area.height - heading_rows)).enumerate() {
         let y = area.y + heading_rows + at as u16;
-        let is_now = at == 0 && !matches!(group.state, GroupState::Stable | GroupState::Empty);
+        let is_now = at == 0
+            && rebalance.effect.is_none()
+            && !matches!(group.state, GroupState::Stable | GroupState::Empty | GroupState::NoCoordinator);
         let (glyph, role) = if is_now { (glyphs::STARTING, ColorRole::Lag) } else { (glyphs::ALIVE, ColorRole::Sync) };
         pen.draw_text(area.x, y, 1, glyph, theme.fg(role));
         let when = if is_now {

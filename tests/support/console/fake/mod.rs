@@ -408,6 +408,7 @@ impl FakeCluster {
                     replicas: 5,
                     records: 1_022,
                     truncated: 14,
+                    is_fetching: true,
                 }],
                 worst: vec![payments],
                 ..HealthSummary::default()

@@ -4,7 +4,7 @@
 //! new report takes.
 
 use super::{ObservedGroup, ObservedGroupLookups, ObservedGroups};
-use kafkarium_view::{CommitBeyondLogEnd, PartitionName};
+use kafkarium_view::{CommitBeyondLogEnd, GroupState, PartitionName};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -22,7 +22,10 @@ pub(super) struct CommitAhead {
 impl ObservedGroup {
     /// Compares its committed offsets with the high watermarks.
     pub(super) fn check_commits_ahead(&mut self, at_ms: u64, context: &dyn ObservedGroupLookups) {
-        let furthest = self.commits_beyond(|topic, number| context.high_watermark(topic, number));
+        let current_end = |topic: &str, number| {
+            context.high_watermark(topic, number).filter(|_| context.has_current_high_watermark(topic, number))
+        };
+        let furthest = self.commits_beyond(current_end);
         self.ahead = furthest.map(|CommitBeyondLogEnd { partition, committed, .. }| {
             // A group that keeps committing does not start the wait again, as long as the log has not reached its earlier commit.
             let earlier = self.ahead.clone().filter(|known| {
@@ -61,13 +64,15 @@ impl ObservedGroups {
     /// The groups that have been beyond a `log_end` for `delay_ms`, the longest time between two reports of a partition.
     pub(crate) fn commits_beyond_log_end(
         &self,
-        now_ms: u64,
+        context: &dyn ObservedGroupLookups,
         delay_ms: u64,
         log_end: impl Fn(&str, i32) -> Option<i64>,
     ) -> Vec<CommitBeyondLogEnd> {
+        let now_ms = context.now_ms();
         let lasting = self.known.values().filter(|known| {
             known.ahead.as_ref().is_some_and(|ahead| now_ms >= ahead.since_ms + delay_ms)
                 && !known.has_stale_offsets(now_ms)
+                && known.current_state(context) != GroupState::NoCoordinator
         });
         lasting.filter_map(|known| known.commits_beyond(&log_end)).take(GROUPS_MAX).collect()
     }

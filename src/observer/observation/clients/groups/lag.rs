@@ -122,6 +122,15 @@ impl ObservedGroups {
         self.known.get(name).is_some_and(|known| known.is_lag_growing)
     }
 
+    /// Whether the lag of a group is from offsets that cannot be read now.
+    pub(crate) fn has_last_known_lag(&self, name: &str, context: &dyn ObservedGroupLookups) -> bool {
+        self.known.get(name).is_some_and(|known| {
+            known.current_state(context) == GroupState::NoCoordinator
+                || known.has_stale_offsets(context.now_ms())
+                || known.has_last_known_end(context)
+        })
+    }
+
     /// Whether the offsets of a group were reported too long ago to describe the present.
     pub(crate) fn has_stale_offsets(&self, name: &str, now_ms: u64) -> bool {
         self.known.get(name).is_some_and(|known| known.has_stale_offsets(now_ms))
@@ -208,6 +217,12 @@ impl ObservedGroup {
             self.is_lag_growing = false;
         }
 
+        if self.is_share_group() {
+            // A partition without a leader may be missing from the reports.
+            self.share_starts.retain(|(topic, number), _| !context.has_current_high_watermark(topic, *number));
+            let shares = context.share_partition_lags(&self.snapshot.group).into_iter();
+            self.share_starts.extend(shares.map(|share| ((share.name.topic, share.name.partition), share.start)));
+        }
         self.sample_arrivals(at_ms, &samples);
 
         // Commits are only followed in the topics that the group still reads, and only these count for its trend.
@@ -218,6 +233,7 @@ impl ObservedGroup {
             let empty = || TimeSeriesRing::new(PARTITION_SAMPLE_MS, PARTITION_SAMPLES);
             self.histories.entry(partition).or_insert_with(empty).push(at_ms, sample);
         }
+        self.had_last_known_end = self.has_last_known_end(context);
         self.deleted_unread = self.count_deleted_unread(context);
         self.check_commits_ahead(at_ms, context);
 
@@ -464,6 +480,7 @@ impl ObservedGroup {
         let now_ms = self.measured_ms.map_or(now_ms, |measured_ms| measured_ms.min(now_ms));
 
         let key = (Arc::clone(&name.topic), name.partition);
+        let position = self.share_starts.get(&key).copied().unwrap_or(position);
         if let Some(arrival) = self.arrivals.get(&key).and_then(|arrivals| arrivals.of(position)) {
             return Some(arrival.age(now_ms));
         }
@@ -504,6 +521,14 @@ impl ObservedGroup {
         self.current_samples(context).iter().map(|(_, sample)| sample.lag).reduce(|sum, lag| sum + lag)
     }
 
+    /// Whether its lag counts up to the last known high watermark of a partition, and not to the present one.
+    pub(super) fn has_last_known_end(&self, context: &dyn ObservedGroupLookups) -> bool {
+        self.histories
+            .keys()
+            .chain(self.share_starts.keys())
+            .any(|(topic, number)| !context.has_current_high_watermark(topic, *number))
+    }
+
     /// Notes when the waiting records have arrived. It needs the histories as they were before these samples.
     fn sample_arrivals(&mut self, at_ms: u64, samples: &[(TopicAndPartition, LagSample)]) {
         let follows_closely = at_ms <= std::mem::replace(&mut self.sampled_at_ms, at_ms) + ARRIVAL_GAP_MS;
@@ -512,8 +537,9 @@ impl ObservedGroup {
         for (partition, sample) in samples.iter().filter(|(_, sample)| sample.lag > 0) {
             let previous = self.histories.get(partition).and_then(|history| history.newest_samples(1).pop());
             let mut arrivals = before.remove(partition).filter(|_| previous.is_some()).unwrap_or_default();
-            let is_observed = follows_closely && previous.is_some();
-            arrivals.sample(sample.position(), Arrival { at_ms, end: sample.end, is_observed });
+            let is_observed = follows_closely && previous.is_some() && !self.had_last_known_end;
+            let oldest = self.share_starts.get(partition).copied().unwrap_or(sample.position());
+            arrivals.sample(oldest, Arrival { at_ms, end: sample.end, is_observed });
             self.arrivals.insert(partition.clone(), arrivals);
         }
     }

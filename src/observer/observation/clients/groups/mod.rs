@@ -83,6 +83,12 @@ struct ObservedGroup {
     /// The records that wait in each partition with a lag.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     arrivals: BTreeMap<TopicAndPartition, arrivals::Arrivals>,
+    /// The first unfinished record in each partition of a share group, which finishes records in any order.
+    #[serde(skip)]
+    share_starts: BTreeMap<TopicAndPartition, i64>,
+    /// The last sample had a last known high watermark, so records above it may be older than they seem.
+    #[serde(skip)]
+    had_last_known_end: bool,
     /// When its lag was last sampled.
     #[serde(skip)]
     sampled_at_ms: u64,
@@ -142,12 +148,20 @@ pub(crate) trait ObservedGroupLookups {
     /// The time of the view, in milliseconds.
     fn now_ms(&self) -> u64;
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64>;
+    /// Whether that high watermark is from the present leader. Otherwise it is the last known one.
+    fn has_current_high_watermark(&self, _topic: &str, _partition: i32) -> bool {
+        true
+    }
     /// The first offset in the leader's log.
     fn log_start(&self, _topic: &str, _partition: i32) -> Option<i64> {
         None
     }
     /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is none now.
     fn coordinator(&self, partition: i32) -> Option<BrokerId>;
+    /// Whether a broker coordinates those groups, or has just been replaced and still runs.
+    fn is_coordinated_by(&self, partition: i32, broker: BrokerId) -> bool {
+        self.coordinator(partition) == Some(broker)
+    }
     /// When a group's offsets were reported, in milliseconds; `None` if its coordinator always reports them. Attached clusters are asked for
     /// the groups in view, and for others in turn.
     fn offsets_reported_ms(&self, _group: &str) -> Option<u64> {
@@ -167,6 +181,9 @@ pub(crate) struct ObservedGroups {
     /// When their coordinators last reported them.
     #[serde(skip)]
     reported_at: BTreeMap<Arc<str>, u64>,
+    /// The broker that has last loaded each partition of `__consumer_offsets`, and when, in milliseconds.
+    #[serde(skip)]
+    loaded: BTreeMap<i32, (BrokerId, u64)>,
     /// The events of their last rebalances. An event can arrive before the group is known.
     rebalancing: BTreeMap<Arc<str>, CausalEventId>,
 }
@@ -223,7 +240,7 @@ impl ObservedGroups {
     pub(crate) fn clone_for_recording(&self) -> ObservedGroups {
         let known = self.known.clone();
         let rebalancing = self.rebalancing.clone();
-        ObservedGroups { known, rebalancing, reported_at: BTreeMap::new() }
+        ObservedGroups { known, rebalancing, ..ObservedGroups::default() }
     }
 
     /// Their size in memory, without the data that they share with others.
@@ -244,17 +261,15 @@ impl ObservedGroups {
         requested: Option<&[Arc<str>]>,
         context: &dyn ObservedGroupLookups,
     ) {
-        self.remove_deleted(broker, reported, requested, context);
+        self.remove_deleted(broker, at_ms, reported, requested, context);
 
         for group in reported {
-            let new = || Arc::new(ObservedGroup::new(group, broker, at_ms));
-            let known = self.known.entry(Arc::clone(&group.group)).or_insert_with(new);
-
             // A former coordinator that does not know yet that it was replaced is ignored.
-            let is_coordinator = context.coordinator(group.partition).is_none_or(|coordinator| coordinator == broker);
-            if known.coordinator != broker && !is_coordinator {
+            if context.coordinator(group.partition) != Some(broker) && self.known.contains_key(&group.group) {
                 continue;
             }
+            let new = || Arc::new(ObservedGroup::new(group, broker, at_ms));
+            let known = self.known.entry(Arc::clone(&group.group)).or_insert_with(new);
 
             // Recorded states share a group until it changes.
             let previous_ms = self.reported_at.insert(Arc::clone(&group.group), at_ms).unwrap_or(at_ms);
@@ -268,13 +283,19 @@ impl ObservedGroups {
     fn remove_deleted(
         &mut self,
         broker: BrokerId,
+        at_ms: u64,
         reported: &[GroupSnapshot],
         requested: Option<&[Arc<str>]>,
         context: &dyn ObservedGroupLookups,
     ) {
         let reported_names: BTreeSet<&str> = reported.iter().map(|group| &*group.group).collect();
         let is_deleted = |name: &str, known: &ObservedGroup| {
-            known.coordinator == broker
+            // A new coordinator does not report a group that it has yet to load.
+            let has_loaded = self
+                .loaded
+                .get(&known.snapshot.partition)
+                .is_some_and(|(id, loaded_ms)| *id == broker && *loaded_ms < at_ms);
+            (known.coordinator == broker || has_loaded)
                 && !reported_names.contains(name)
                 && context.coordinator(known.snapshot.partition) == Some(broker)
         };
@@ -428,6 +449,11 @@ impl ObservedGroups {
         }
     }
 
+    /// Notes that a broker has loaded the groups of a partition of `__consumer_offsets`.
+    pub(crate) fn record_load(&mut self, partition: i32, broker: BrokerId, at_ms: u64) {
+        self.loaded.insert(partition, (broker, at_ms));
+    }
+
     /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
     /// rebalance.
     pub(crate) fn group_status(&self, group: &str, context: &dyn ObservedGroupLookups) -> Option<ObservedGroupStatus> {
@@ -472,6 +498,8 @@ impl ObservedGroup {
             owners: Arc::new(partition_owners(snapshot)),
             histories: BTreeMap::new(),
             arrivals: BTreeMap::new(),
+            share_starts: BTreeMap::new(),
+            had_last_known_end: false,
             sampled_at_ms: 0,
             commits: BTreeMap::new(),
             commit_interval_ms: None,
@@ -672,7 +700,9 @@ impl ObservedGroup {
     }
 
     fn current_state(&self, context: &dyn ObservedGroupLookups) -> GroupState {
-        if context.coordinator(self.snapshot.partition).is_none() { GroupState::NoCoordinator } else { self.state }
+        // A new coordinator refuses the group's requests until it has loaded it.
+        let has_coordinator = context.is_coordinated_by(self.snapshot.partition, self.coordinator);
+        if has_coordinator { self.state } else { GroupState::NoCoordinator }
     }
 
     fn row(&self, name: &Arc<str>, samples: usize, context: &dyn ObservedGroupLookups) -> GroupRow {
@@ -683,6 +713,8 @@ impl ObservedGroup {
             state: self.current_state(context),
             members: Some(self.snapshot.members.len()),
             lag: self.current_lag(context),
+            is_lag_lower_bound: self.current_state(context) != GroupState::NoCoordinator
+                && self.has_last_known_end(context),
             stale_lag: None,
             is_lag_awaited: false,
             is_stuck: self.is_stuck && self.current_state(context) == GroupState::Stable,
@@ -703,11 +735,14 @@ impl ObservedGroup {
             let offsets = self.snapshot.offsets.get(&name.topic);
             let committed = offsets.and_then(|offsets| offsets.get(&name.partition)).map(|committed| committed.offset);
             let end = context.high_watermark(&name.topic, name.partition);
+            let is_end_last_known = !context.has_current_high_watermark(&name.topic, name.partition);
             GroupPartitionView {
                 owner: members.iter().position(|member| member.owns.contains(&name)),
+                is_end_last_known,
                 follower: None,
                 age: committed
                     .zip(end)
+                    .filter(|(committed, end)| committed < end || !is_end_last_known)
                     .and_then(|(committed, end)| self.record_age(&name, committed, end, context.now_ms())),
                 stalled_ms: self.overdue_ms(&(Arc::clone(&name.topic), name.partition)),
                 lag_history: self.partition_lag_history(&name, samples),
