@@ -477,6 +477,8 @@ impl PolledClusterEventEmitter {
             producers: producers.clone(),
             producer_count: producers.len(),
         });
+        // A fenced broker does not learn that other coordinators have ended its transactions.
+        let transactions = remote.transactions.get(&broker).filter(|_| remote.is_listed(broker));
         BrokerSnapshot {
             broker,
             at: Instant::from_millis(now_ms),
@@ -496,7 +498,7 @@ impl PolledClusterEventEmitter {
             requested_groups: None,
             shares: Vec::new(),
             stored_shares: Vec::new(),
-            transactions: remote.transactions.get(&broker).into_iter().flatten().map(|(_, one)| one.clone()).collect(),
+            transactions: transactions.into_iter().flatten().map(|(_, one)| one.clone()).collect(),
             parked_requests: 0,
             io: BrokerIoMetrics::default(),
             next_wake: None,

@@ -11,27 +11,36 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 6] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 11] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
     9,             // A follower copies a compacted log, so its old epochs begin at other offsets.
     955,           // A log is compacted before an election.
     1433,          // A heartbeat unfences a broker whose metadata has not arrived.
+    3_000_150,     // A broker leads again, and acknowledges a batch at an offset that it had used before.
+    3_000_579,     // A follower fetches a compacted log, and then leads.
+    3_000_084,     // A broker is stopped before it has ever served.
+    3_000_775,     // A zombie loses records, and its successor dies.
+    4_000_560,     // Two controllers decide the same leader epoch.
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 10] = [
-    13,   // The console reaches no broker.
-    53,   // A new leader lacks the records of a stall.
-    69,   // A dedicated controller runs, and does not fetch.
-    80,   // A dedicated controller returns while all brokers are down.
-    113,  // A fenced broker returns while the console reaches no broker.
-    350,  // The console reaches a broker again, and has old metadata.
-    493,  // A fenced broker has not been asked since it led.
-    553,  // A former leader returns before the metadata changes.
-    640,  // The leader of a stall leads again in a later epoch.
-    1902, // Brokers have different metadata until a controller returns.
+const ATTACHED_REGRESSION_SEEDS: [u64; 14] = [
+    13,        // The console reaches no broker.
+    53,        // A new leader lacks the records of a stall.
+    69,        // A dedicated controller runs, and does not fetch.
+    80,        // A dedicated controller returns while all brokers are down.
+    113,       // A fenced broker returns while the console reaches no broker.
+    350,       // The console reaches a broker again, and has old metadata.
+    493,       // A fenced broker has not been asked since it led.
+    553,       // A former leader returns before the metadata changes.
+    640,       // The leader of a stall leads again in a later epoch.
+    1902,      // Brokers have different metadata until a controller returns.
+    3_000_024, // A group without a coordinator has old offsets.
+    3_000_439, // The only broker that answers has older metadata.
+    4_000_136, // A broker refuses to return its log end.
+    4_000_447, // A zombie has a transaction that is long over.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

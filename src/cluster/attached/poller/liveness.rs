@@ -137,7 +137,7 @@ impl ClusterPoller {
         self.unresponsive.insert(broker, BrokerPollFailure { error, since_ms: now_ms, last_response_ms });
 
         self.remote.is_quorum_outdated |= last_response_ms.is_some() && self.responding.is_empty();
-        self.remote.forget_stalls(broker);
+        self.remote.expire_high_watermarks(broker);
         self.remote.stale_leaderships.remove(&broker);
         self.poll_leaders_now();
     }

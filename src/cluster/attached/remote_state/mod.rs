@@ -36,6 +36,8 @@ use std::sync::Arc;
 
 /// The broker epoch of every broker: clients cannot see the real one.
 pub(super) const BROKER_EPOCH: i64 = 0;
+/// The leader epoch of a high watermark that no present leader has confirmed.
+const NO_LEADER_EPOCH: i32 = -1;
 
 /// A broker as the metadata names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -327,12 +329,16 @@ impl PolledClusterState {
         self.high_watermarks.values().filter(|mark| !mark.is_stalled).filter_map(|mark| mark.uncommitted_since_ms).min()
     }
 
-    /// Forgets the stalls of a leader that does not answer, because they can end unobserved.
-    pub(super) fn forget_stalls(&mut self, leader: BrokerId) {
+    /// Marks the high watermarks of a leader that does not answer as old. They can move unobserved, which also ends a stall.
+    pub(super) fn expire_high_watermarks(&mut self, leader: BrokerId) {
         for (id, mark) in &mut self.high_watermarks {
             if self.image.partition(*id).is_some_and(|state| state.leader == Some(leader)) {
-                mark.uncommitted_since_ms = None;
-                mark.is_stalled = false;
+                *mark = PolledHighWatermark {
+                    leader_epoch: NO_LEADER_EPOCH,
+                    uncommitted_since_ms: None,
+                    is_stalled: false,
+                    ..*mark
+                };
             }
         }
     }
@@ -497,7 +503,7 @@ impl PolledClusterState {
         let (role, leader_epoch) = match claimed_epoch {
             Some(epoch) => (ReplicaRole::Leader, *epoch),
             None if leads && log.leader_epoch != state.leader_epoch => return None,
-            None if leads => (ReplicaRole::Leader, mark.map_or(-1, |mark| mark.leader_epoch)),
+            None if leads => (ReplicaRole::Leader, mark.map_or(NO_LEADER_EPOCH, |mark| mark.leader_epoch)),
             None if self.is_listed(broker) => (ReplicaRole::Follower, log.leader_epoch),
             None => (ReplicaRole::Idle, state.leader_epoch),
         };

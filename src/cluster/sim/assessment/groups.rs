@@ -117,7 +117,9 @@ impl Judge<'_> {
                 !group.is_stable
             }
         };
-        self.check("group state", name, row.state, period.any(|truth| truth.group_is(name, has_state)));
+        // Without its members, the state is dimmed as the last known one.
+        let described = if row.members.is_some() { period } else { self.ever() };
+        self.check("group state", name, row.state, described.any(|truth| truth.group_is(name, has_state)));
 
         // Beside the mark of a missing coordinator, the members are the last known ones.
         if let Some(members) = row.members {
@@ -150,9 +152,14 @@ impl Judge<'_> {
     }
 
     fn was_lag(&self, period: Period<'_>, name: &str, lag: u64) -> bool {
-        // The ends can be from just before the group's first commit in a partition.
+        // The ends can be from just before the group's first commit in a partition, or from after the deletion of an offset.
         let positions = self.now().groups.get(name).map(|group| &group.positions);
-        let bounds = |truth: &Truth| [truth.group_lag(name), positions.and_then(|now| truth.lag_from(now))];
+        let to_present_ends = |truth: &Truth| {
+            self.now().lag_from(&truth.groups.get(name)?.positions).filter(|_| !self.tolerances.is_hosted)
+        };
+        let bounds = |truth: &Truth| {
+            [truth.group_lag(name), positions.and_then(|now| truth.lag_from(now)), to_present_ends(truth)]
+        };
         period.spans_lag(lag, |truth| bounds(truth).into_iter().flatten())
     }
 
@@ -167,14 +174,17 @@ impl Judge<'_> {
         })
     }
 
-    /// Whether a leader has lately not reported the high watermark of a partition that a group has read.
+    /// Whether a leader has lately not reported the high watermark of a partition that a group has read, or that stores its progress.
     fn lacked_high_watermark(&self, name: &str) -> bool {
+        let is_share_group = self.now().group_is(name, |group| group.is_share_group);
         let is_read = |one: PartitionTruth<'_>| {
             self.ever().any(|truth| truth.group_is(name, |group| group.positions.contains_key(&one.id)))
         };
         let brokers = self.broker_evidence();
         self.now().partition_names().iter().any(|partition| {
-            self.now().may_be(partition, is_read) && self.lacked_high_watermark_of(partition, &brokers)
+            let is_needed =
+                self.now().may_be(partition, is_read) || is_share_group && *partition.topic == *SHARE_STATE_TOPIC;
+            is_needed && self.lacked_high_watermark_of(partition, &brokers)
         })
     }
 

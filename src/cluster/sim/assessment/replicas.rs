@@ -108,7 +108,9 @@ impl Judge<'_> {
                 BrokerState::Running => truth.is_observable(id) && truth.fencing(id).any(|fenced| !fenced),
                 // An attached console says that such a broker has not answered yet.
                 BrokerState::Starting => (truth.runs(id) || !is_hosted) && !truth.is_observable(id),
-                BrokerState::Fenced => truth.runs(id) && may_be_fenced,
+                BrokerState::Fenced => {
+                    may_be_fenced && (truth.runs(id) || !is_hosted && period.any(|one| one.is_observable(id)))
+                }
                 BrokerState::Stopping => node.is_stopping,
                 BrokerState::Suspended => node.power == SimProcessState::Suspended,
                 BrokerState::Stopped => has_ended(BrokerExit::Stopped),
@@ -333,7 +335,10 @@ fn lag_bounds(partition: PartitionTruth<'_>, broker: BrokerId, is_hosted: bool) 
         Some(leader) => partition.replica(leader)?.log_end,
         None => partition.truth.highest_log_end(partition.id),
     };
-    let shared = partition.shared_end(broker)?;
+    // A client with old metadata compares a replica that has been removed with the present leader.
+    let Some(shared) = partition.shared_end(broker) else {
+        return (!is_hosted).then_some(LagBounds { position: end..=end, end: end..=end });
+    };
 
     // The epochs of a log are known only to a hosted console, and only once its leader runs. Otherwise the log ends are compared.
     let knows_epochs = is_hosted && partition.leader_state().is_some();

@@ -20,6 +20,8 @@ use std::sync::Arc;
 
 /// The topic that stores groups.
 const GROUPS_TOPIC: &str = "__consumer_offsets";
+/// The topic that stores the progress of share groups.
+const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// A new coordinator has loaded and reported its groups within this time, unless it has a problem, in milliseconds.
 const COORDINATOR_MOVE_MS: u64 = 500;
 /// A transaction that is open for this long moves to the top, in milliseconds.
@@ -162,6 +164,11 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
 
     fn offsets_reported_ms(&self, group: &str) -> Option<u64> {
         self.offsets_reported_at.map(|reported| reported.get(group).copied().unwrap_or(0))
+    }
+
+    fn lacks_share_coordinator(&self) -> bool {
+        let lacks_leader = |name: &PartitionName| !self.has_current_high_watermark(&name.topic, name.partition);
+        self.partitions.names_in_topic(SHARE_STATE_TOPIC).any(lacks_leader)
     }
 
     fn share_partition_lags(&self, group: &str) -> Vec<shares::SharePartitionLag> {

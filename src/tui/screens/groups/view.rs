@@ -218,6 +218,8 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
         pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Raised);
     }
     let (glyph, role, word) = if row.is_stuck { STUCK } else { state_glyph(row.state) };
+    // Without a recent description of the group, its state is the last known one.
+    let role = if row.members.is_none() && row.state != GroupState::NoCoordinator { ColorRole::Dim } else { role };
     pen.draw_text(area.x + 1, y, 1, glyph, theme.bold(role));
     let cells = state_at.saturating_sub(area.x + 4);
     let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };

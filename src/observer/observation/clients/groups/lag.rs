@@ -218,8 +218,10 @@ impl ObservedGroup {
         }
 
         if self.is_share_group() {
-            // A partition without a leader may be missing from the reports.
-            self.share_starts.retain(|(topic, number), _| !context.has_current_high_watermark(topic, *number));
+            // A partition without a leader or a share coordinator may be missing from the reports.
+            if !context.lacks_share_coordinator() {
+                self.share_starts.retain(|(topic, number), _| !context.has_current_high_watermark(topic, *number));
+            }
             let shares = context.share_partition_lags(&self.snapshot.group).into_iter();
             self.share_starts.extend(shares.map(|share| ((share.name.topic, share.name.partition), share.start)));
         }
@@ -521,12 +523,10 @@ impl ObservedGroup {
         self.current_samples(context).iter().map(|(_, sample)| sample.lag).reduce(|sum, lag| sum + lag)
     }
 
-    /// Whether its lag counts up to the last known high watermark of a partition, and not to the present one.
+    /// Whether its lag counts up to the last known high watermark of a partition, or leaves out a partition that no broker reports.
     pub(super) fn has_last_known_end(&self, context: &dyn ObservedGroupLookups) -> bool {
-        self.histories
-            .keys()
-            .chain(self.share_starts.keys())
-            .any(|(topic, number)| !context.has_current_high_watermark(topic, *number))
+        self.histories.keys().any(|(topic, number)| !context.has_current_high_watermark(topic, *number))
+            || self.share_starts.keys().any(|partition| !self.histories.contains_key(partition))
     }
 
     /// Notes when the waiting records have arrived. It needs the histories as they were before these samples.

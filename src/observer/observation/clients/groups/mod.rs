@@ -167,6 +167,10 @@ pub(crate) trait ObservedGroupLookups {
     fn offsets_reported_ms(&self, _group: &str) -> Option<u64> {
         None
     }
+    /// Whether a broker that stores the progress of share groups is missing.
+    fn lacks_share_coordinator(&self) -> bool {
+        false
+    }
     /// The lag of a share group in each partition whose leader reports it.
     fn share_partition_lags(&self, _group: &str) -> Vec<SharePartitionLag> {
         Vec::new()
