@@ -80,7 +80,7 @@ pub struct GroupRow {
     pub members: Option<usize>,
     /// Records up to the high watermark that it has not read; `None` while no committed offset is known.
     pub lag: Option<u64>,
-    /// A partition has no leader that reports its high watermark, so `lag` counts up to the last known one.
+    /// A partition lacks a leader or a share coordinator, so `lag` does not have all of its records.
     pub is_lag_lower_bound: bool,
     /// Its last known lag, if that is too old for `lag`.
     pub stale_lag: Option<StaleLag>,

@@ -115,7 +115,14 @@ pub(super) fn node_down_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         },
         None => symptom_span(finding),
     };
-    new_headline(format!("{node} down").to_uppercase(), fit_sentences(subject, &effects, Some(keys)))
+    let mut variants = fit_sentences(subject, &effects, Some(keys));
+
+    // The label says that it is down, so a narrow headline has only what that means for the quorum.
+    if let Some((_, active)) = active_controller_span(view, *node).filter(|_| node.is_dedicated_controller) {
+        let keys = keys.replace(" it.", &format!(" {}.", node.id));
+        [variants[0], _, _] = fit_sentences(strong_span(active), &[], Some(&keys));
+    }
+    new_headline(format!("{node} down").to_uppercase(), variants)
 }
 
 /// The symptoms of what follows from the nodes that are down, the worst first.

@@ -26,7 +26,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 11] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 14] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 15] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -41,6 +41,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 14] = [
     3_000_439, // The only broker that answers has older metadata.
     4_000_136, // A broker refuses to return its log end.
     4_000_447, // A zombie has a transaction that is long over.
+    4_000_890, // Records have arrived while the console reached no leader.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

@@ -281,6 +281,17 @@ fn describe_link_anomaly(kind: DiskOrNetworkAnomalyKind) -> String {
     }
 }
 
+/// `takes up to 900 ms for a message`, if slow links differ by more than a fifth.
+fn describe_slowest(links: &[FaultyLink<'_>]) -> Option<String> {
+    let transits_ms = links.iter().filter_map(|link| match link.anomaly.kind {
+        DiskOrNetworkAnomalyKind::Slow(took_ms) => Some(took_ms),
+        _ => None,
+    });
+    let slowest_ms = transits_ms.clone().max()?;
+    (transits_ms.min()? < slowest_ms * 4 / 5)
+        .then(|| format!("takes up to {} for a message", format_duration(slowest_ms)))
+}
+
 /// One diagnosis for directions of links with the same kind of anomaly. There is at least one.
 fn diagnose_links(cause: DiagnosisCause, links: &[FaultyLink<'_>]) -> ClusterProblemDiagnosis {
     let pairs: BTreeSet<[BrokerId; 2]> =
@@ -297,7 +308,8 @@ fn diagnose_links(cause: DiagnosisCause, links: &[FaultyLink<'_>]) -> ClusterPro
         }
         None => format!("Each of {} links", pairs.len()),
     };
-    let summary = format!("{subject} {}.", describe_link_anomaly(first.kind));
+    let summary =
+        format!("{subject} {}.", describe_slowest(links).unwrap_or_else(|| describe_link_anomaly(first.kind)));
 
     let detail = |FaultyLink { from, to, anomaly }: &FaultyLink<'_>| match anomaly.kind {
         DiskOrNetworkAnomalyKind::Loss(count) => Some(format!("{count} messages from {from} have not reached {to}.")),

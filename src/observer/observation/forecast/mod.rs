@@ -500,6 +500,9 @@ impl<'a> Forecaster<'a> {
             (copies + share.lagging as usize, records + share.lagging_records)
         });
         match copies {
+            0 if brokers.iter().all(|id| self.brokers.name_of(*id).is_dedicated_controller) => {
+                predicted_effect(CommandEffectSeverity::Harmless, "It fetches the metadata log, and votes again.")
+            }
             0 => predicted_effect(
                 CommandEffectSeverity::Harmless,
                 "Its replicas are complete: it is in sync as soon as it is up.",

@@ -128,7 +128,7 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         // A narrow gap separates the epochs.
         let available = if until > x + 2 { until - x - u16::from(term.until_ms.is_some()) } else { until - x };
         let style = theme.epoch_style(term.epoch);
-        let text = format!(" {}  broker {}", term.epoch, term.leader);
+        let text = format!(" {}  {}", term.epoch, view.node_name(term.leader));
         let text = if width(&text) > available { format!("{} {}", term.epoch, term.leader) } else { text };
         let text = if width(&text) > available { String::new() } else { text };
         let filler = if style.bg.is_some() || term.epoch % 2 != 0 { " " } else { glyphs::ABOVE_HW };
@@ -154,7 +154,7 @@ fn draw_in_flight_requests(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
             _ => ColorRole::Text,
         };
         let x = pen.draw_text(area.x, y, 11, name, theme.bold(role)).max(area.x + 11);
-        let x = pen.draw_text(x, y, 12, &format!("{from} → {to}"), theme.fg(ColorRole::Text)).max(x + 8);
+        let x = pen.draw_text(x, y, 12, &format!("{from} → {to} "), theme.fg(ColorRole::Text)).max(x + 8);
         let lost = lost.map(|reason| format!(", {reason} {}", glyphs::DEAD)).unwrap_or_default();
         let pieces = [styled(detail.as_str(), theme.fg(ColorRole::Dim)), styled(lost, theme.fg(ColorRole::Dead))];
         pen.draw_styled(x, y, area.right().saturating_sub(x), &pieces);

@@ -8,7 +8,7 @@ use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_offset, pluralize};
 use crate::pen::{Pen, styled, width};
 use crate::theme::{ColorRole, Theme};
-use kafkarium_view::{QuorumMemberView, QuorumReachability, QuorumState, QuorumView};
+use kafkarium_view::{ClusterView, QuorumMemberView, QuorumReachability, QuorumState, QuorumView};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
@@ -118,6 +118,7 @@ fn classify_offset(replica: &QuorumMemberView, offset: i64, committed: i64) -> M
 /// Draws the logs below a rule.
 pub(super) fn draw_metadata_logs(
     pen: &mut Pen<'_>,
+    view: &ClusterView,
     quorum: &QuorumView,
     area: Rect,
     shape: MetadataLogChartLayout,
@@ -147,7 +148,7 @@ pub(super) fn draw_metadata_logs(
     let top = y;
     for replica in quorum.replicas.iter().take(shape.lanes) {
         let (rows, gap) = if replica.is_voter { (shape.rows, shape.gap) } else { (1, 0) };
-        draw_replica_log(pen, quorum, replica, axis, Rect { y, height: rows, ..area }, note_cells);
+        draw_replica_log(pen, view, quorum, replica, axis, Rect { y, height: rows, ..area }, note_cells);
         y += rows + gap;
     }
     for row in top..y {
@@ -210,6 +211,7 @@ fn epoch_style(theme: &Theme, epoch: i32) -> Style {
 
 fn draw_replica_log(
     pen: &mut Pen<'_>,
+    view: &ClusterView,
     quorum: &QuorumView,
     replica: &QuorumMemberView,
     axis: MetadataLogAxis,
@@ -219,7 +221,9 @@ fn draw_replica_log(
     let theme = pen.theme;
     let (glyph, role, _) = replica_glyph(replica);
     let name_role = if replica.is_voter { role } else { ColorRole::Dim };
-    let name = format!("{glyph} broker {}", replica.broker);
+    // The role of a dedicated controller does not fit, and neither does a long id beside a role.
+    let name = format!("{glyph} {}", view.node_name(replica.broker));
+    let name = if width(&name) < NAME_CELLS { name } else { format!("{glyph} {}", replica.broker) };
     pen.draw_text(lane.x, lane.y, NAME_CELLS - 1, &name, theme.bold(name_role));
     if replica.state != QuorumState::Unknown {
         draw_records(pen, replica, axis, lane);

@@ -107,7 +107,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         metadata_logs::MetadataLogChartLayout { rows: layout.lane_rows, gap: layout.lane_gap, lanes: layout.lanes };
     // A heading needs a row below it.
     if layout.log.height > 1 {
-        metadata_logs::draw_metadata_logs(pen, quorum, layout.log, shape, frame);
+        metadata_logs::draw_metadata_logs(pen, view, quorum, layout.log, shape, frame);
     }
     lists::draw_quorum_lists(pen, model, view, quorum, layout.bottom, is_bordered(frame));
 }
@@ -228,14 +228,10 @@ fn draw_small_card(
         pen.draw_text(card.x, card.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
     let inside = Rect { x: card.x + 1, width: card.width.saturating_sub(1), ..card };
-    let name = |before: &str| {
-        [
-            styled(format!("{glyph} {before}{} ", replica.broker), theme.bold(role)),
-            styled(word, theme.fg(ColorRole::Dim)),
-        ]
-    };
-    let long = name("broker ");
-    let name = if styled_width(&long) > inside.width { name("") } else { long };
+    let name =
+        |text: String| [styled(format!("{glyph} {text} "), theme.bold(role)), styled(word, theme.fg(ColorRole::Dim))];
+    let long = name(view.node_name(replica.broker).to_string());
+    let name = if styled_width(&long) > inside.width { name(replica.broker.to_string()) } else { long };
     pen.draw_styled(inside.x, inside.y, inside.width, &name);
     let text = replica_status(view, replica, quorum);
     let text = if width(&text) > inside.width {
@@ -271,7 +267,7 @@ fn draw_big_card(
     };
     let dashed = replica.reach != QuorumReachability::Majority;
     let title = [
-        styled(format!("{glyph} broker {} ", replica.broker), theme.bold(role)),
+        styled(format!("{glyph} {} ", view.node_name(replica.broker)), theme.bold(role)),
         styled(word, theme.fg(ColorRole::Dim)),
     ];
     let inside = pen.draw_border(card, theme.fg(border), dashed, &title, &[]);
@@ -361,6 +357,7 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout
     for ballot in quorum.ballots.iter().take(BALLOTS_MAX) {
         draw_ballot_bar(
             pen,
+            view,
             ballot,
             Rect { y, height: layout.ballot_rows, ..area },
             each,
@@ -392,6 +389,7 @@ fn vote_sort_key(vote: &VoterAnswer) -> u8 {
 
 fn draw_ballot_bar(
     pen: &mut Pen<'_>,
+    view: &ClusterView,
     ballot: &CandidateVotes,
     area: Rect,
     each: u16,
@@ -418,12 +416,13 @@ fn draw_ballot_bar(
         let after_mark = u16::from(at >= needed.0);
         let x = area.x + TALLY_CELLS + at * each + after_mark;
         let cells = each - 1;
+        let name = view.node_name(*voter).to_string();
         let (text, style, line): (String, Style, ColorRole) = match vote {
-            VoterAnswer::Granted if cells < 12 => {
+            VoterAnswer::Granted if cells < width(&name) + 4 => {
                 (format!("{} {voter}", glyphs::DONE), theme.badge_style(ColorRole::Lead), ColorRole::Lead)
             }
             VoterAnswer::Granted => {
-                (format!("{} broker {voter}", glyphs::DONE), theme.badge_style(ColorRole::Lead), ColorRole::Lead)
+                (format!("{} {name}", glyphs::DONE), theme.badge_style(ColorRole::Lead), ColorRole::Lead)
             }
             VoterAnswer::Requested => (format!("? {voter}, asked"), theme.bold(ColorRole::Lag), ColorRole::LagLow),
             VoterAnswer::Unknown if *voter == ballot.candidate => {

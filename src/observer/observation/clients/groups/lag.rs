@@ -490,7 +490,7 @@ impl ObservedGroup {
         // The record has arrived since the last sample, or this is a recording from before arrivals were kept.
         let history = self.histories.get(&key)?.newest_samples(PARTITION_SAMPLES);
         let samples_ago = history.iter().rev().position(|sample| sample.end <= position)?;
-        let is_current = now_ms < self.checked_at_ms() + 2 * PARTITION_SAMPLE_MS;
+        let is_current = !self.had_last_known_end && now_ms < self.checked_at_ms() + 2 * PARTITION_SAMPLE_MS;
         is_current.then_some(RecordAge::Measured(samples_ago as u64 * PARTITION_SAMPLE_MS))
     }
 
