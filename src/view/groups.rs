@@ -132,7 +132,7 @@ pub enum GroupLagTrend {
     KeepsUp,
     /// Its members have never committed.
     NoCommitYet,
-    /// Records wait, and its commit interval is not known yet.
+    /// Records wait for a first or a rare commit, so it is not known whether the group keeps up.
     AwaitsCommit,
     /// It has no offsets, or they were not observed for long enough.
     Unknown,

@@ -93,6 +93,19 @@ fn writes_below_min_insync_replicas_are_named() {
 }
 
 #[test]
+fn a_throttled_group_is_not_said_to_keep_up_between_its_rare_commits() {
+    let mut sim = SimConsoles::new(3);
+    sim.execute("consume orders --group billing --name ann");
+    sim.advance(8_000);
+    sim.execute("quotas set --client ann consumer_byte_rate=100");
+    sim.advance(30_000);
+    for _ in 0..60 {
+        sim.advance(1_000);
+        assert!(!rows_with(&mut sim, " billing   ")[0].contains("keeps up"), "{}", sim.screens());
+    }
+}
+
+#[test]
 fn a_group_without_a_member_is_named_and_then_its_deleted_records() {
     let mut sim = SimConsoles::new(3);
     sim.execute("consume orders --group billing --name ann");

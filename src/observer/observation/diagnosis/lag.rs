@@ -112,12 +112,15 @@ impl Diagnoser<'_> {
             }
         }
 
-        // Between two rare commits, the fetches show better how far a group is.
+        // Between two rare commits, only the fetches show how far a group is. A throttled consumer commits rarely too.
         for group in groups.rows.iter_mut().filter(|group| group.age.map(RecordAge::ms) > Some(COMMIT_DELAY_MS)) {
-            if matches!(group.trend, GroupLagTrend::KeepsUp | GroupLagTrend::AwaitsCommit)
-                && self.fetches_newest_records(&group.row.name)
-            {
+            if !matches!(group.trend, GroupLagTrend::KeepsUp | GroupLagTrend::AwaitsCommit) {
+                continue;
+            }
+            if self.fetches_newest_records(&group.row.name) {
                 group.age = Some(RecordAge::AtMost(FETCH_DELAY_MAX_MS));
+            } else if group.age.map(RecordAge::ms) > Some(2 * COMMIT_DELAY_MS) {
+                group.trend = GroupLagTrend::AwaitsCommit;
             }
         }
 
