@@ -424,7 +424,7 @@ impl PolledClusterEventEmitter {
         let Some(leader) = quorum.leader else { return };
         let epoch = quorum.epoch;
         let before = self.controller.replace((leader, epoch));
-        let seen_ms = std::mem::replace(&mut self.controller_seen_ms, remote.controller_seen_ms);
+        let seen_ms = std::mem::replace(&mut self.controller_seen_ms, remote.controller_asked_ms);
         if before.is_some_and(|before| before != (leader, epoch)) {
             observer.set_earliest_event_time(seen_ms.filter(|seen_ms| *seen_ms < now_ms));
             let from = QuorumRole::Follower;

@@ -26,7 +26,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 11] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 15] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 16] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -42,6 +42,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 15] = [
     4_000_136, // A broker refuses to return its log end.
     4_000_447, // A zombie has a transaction that is long over.
     4_000_890, // Records have arrived while the console reached no leader.
+    5_000_143, // The console was cut off between a commit and the next report of its partition.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

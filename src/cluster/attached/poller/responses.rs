@@ -30,6 +30,7 @@ impl ClusterPoller {
         self.choose_metadata_source();
         if self.remote.metadata_source == Some(broker) {
             self.remote.controller_seen_ms = Some(now_ms);
+            self.remote.controller_asked_ms = Some(pending.at_ms);
         }
 
         self.deferred_quorum = self.remote.lacks_controller().then(|| response.clone());

@@ -1,7 +1,7 @@
 //! Finds groups whose committed offset is beyond the end of a log, as after an unclean election.
 //!
 //! Invariant: a commit can be newer than the last report of its partition. So it counts only once it has stayed ahead for as long as a
-//! new report takes.
+//! new report takes, and the cluster has answered meanwhile.
 
 use super::{ObservedGroup, ObservedGroupLookups, ObservedGroups};
 use kafkarium_view::{CommitBeyondLogEnd, GroupState, PartitionName};
@@ -34,6 +34,13 @@ impl ObservedGroup {
             });
             earlier.unwrap_or(CommitAhead { since_ms: at_ms, partition, committed })
         });
+    }
+
+    /// Whether a commit has stayed ahead for `delay_ms`; `None` if none is ahead. Time alone proves nothing on an attached cluster, which
+    /// may have stopped answering between the commit and the next report of the partition.
+    fn is_confirmed_ahead(&self, now_ms: u64, delay_ms: u64) -> Option<bool> {
+        let since_ms = self.ahead.as_ref()?.since_ms;
+        Some(now_ms >= since_ms + delay_ms && self.measured_ms.is_none_or(|measured_ms| measured_ms > since_ms))
     }
 
     /// The commit that is furthest beyond the `end` of its partition, with the number of all that are beyond it.
@@ -70,15 +77,15 @@ impl ObservedGroups {
     ) -> Vec<CommitBeyondLogEnd> {
         let now_ms = context.now_ms();
         let lasting = self.known.values().filter(|known| {
-            known.ahead.as_ref().is_some_and(|ahead| now_ms >= ahead.since_ms + delay_ms)
+            known.is_confirmed_ahead(now_ms, delay_ms) == Some(true)
                 && !known.has_stale_offsets(now_ms)
                 && known.current_state(context) != GroupState::NoCoordinator
         });
         lasting.filter_map(|known| known.commits_beyond(&log_end)).take(GROUPS_MAX).collect()
     }
 
-    /// Whether a commit is ahead, but not for `delay_ms` yet.
+    /// Whether a commit is ahead, but that is not confirmed yet.
     pub(crate) fn has_unconfirmed_commit_ahead(&self, now_ms: u64, delay_ms: u64) -> bool {
-        self.known.values().filter_map(|known| known.ahead.as_ref()).any(|ahead| now_ms < ahead.since_ms + delay_ms)
+        self.known.values().any(|known| known.is_confirmed_ahead(now_ms, delay_ms) == Some(false))
     }
 }
