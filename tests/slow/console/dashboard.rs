@@ -7,6 +7,7 @@ use crate::support::console::simulated::SimConsoles;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::theme::ThemeName;
+use kafkarium_view::TimelineEventKind;
 
 /// The rows of the small screen that contain a text.
 fn rows_with(sim: &mut SimConsoles, text: &str) -> Vec<String> {
@@ -103,6 +104,25 @@ fn a_throttled_group_is_not_said_to_keep_up_between_its_rare_commits() {
         sim.advance(1_000);
         assert!(!rows_with(&mut sim, " billing   ")[0].contains("keeps up"), "{}", sim.screens());
     }
+}
+
+#[test]
+fn a_replica_that_only_leaves_the_elr_does_not_make_the_isr_grow() {
+    let mut sim = SimConsoles::with_controllers(3, 3);
+    sim.execute("config alter topic orders --set min.insync.replicas=2");
+    for command in ["kill 3", "kill 1", "kill 2"] {
+        sim.execute(command);
+        sim.advance(8_000);
+    }
+
+    // After a crash, broker 1 may lack records. So it is no longer eligible, and the partitions wait for broker 2.
+    let started_ms = sim.at_ms();
+    sim.execute("start 1");
+    sim.advance(5_000);
+    let events = &sim.consoles[1].view.timeline.events;
+    let kinds: Vec<_> = events.iter().filter(|event| event.at_ms >= started_ms).map(|event| event.kind).collect();
+    assert!(kinds.contains(&TimelineEventKind::BrokerUp), "{kinds:?}");
+    assert!(!kinds.contains(&TimelineEventKind::IsrExpanded), "{kinds:?}");
 }
 
 #[test]

@@ -457,7 +457,8 @@ impl Observer {
         let changed = if shrunk {
             before.iter().find(|broker| !isr.contains(broker))
         } else {
-            isr.iter().find(|broker| !before.contains(broker))
+            // The controller also reports a change of the ELR alone, which adds nobody to the ISR.
+            Some(isr.iter().find(|broker| !before.contains(broker))?)
         };
         Some(EventDescription {
             broker: changed.copied(),
