@@ -211,7 +211,7 @@ impl<'a> PartitionTruth<'a> {
         self.leader_state().filter(|leader| leader.log_end > leader.high_watermark).map(|leader| leader.high_watermark)
     }
 
-    /// A new leader tells clients no high watermark until it has reached the start of its epoch (KIP-207).
+    /// A new leader returns no high watermark to clients until it has reached the start of its epoch (KIP-207).
     pub(super) fn has_observable_high_watermark(self) -> bool {
         let is_readable = |leader: &ReplicaStateReport| {
             leader.leader_epoch >= self.state.leader_epoch
@@ -254,7 +254,7 @@ impl<'a> PartitionTruth<'a> {
         let shared = replica.shared_ends.iter().find(|(leader, _)| Some(*leader) == self.leader);
         let (least, most) = shared.map_or((replica.log_end, replica.log_end), |(_, end)| end.clone().into_inner());
 
-        // The leader has forgotten the epochs below its log start, so nothing tells records there apart.
+        // The leader keeps no epochs below its log start offset, so divergence cannot be detected there.
         let deleted_end = self.leader_state().map_or(0, |leader| leader.log_start.min(replica.log_end));
         Some(least..=most.max(deleted_end))
     }
