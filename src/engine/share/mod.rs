@@ -36,7 +36,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 /// The topic with the state of share partitions.
-pub(crate) const SHARE_TOPIC: &str = "__share_group_state";
+pub const SHARE_TOPIC: &str = "__share_group_state";
 
 /// Whether an error is temporary, so that a retry can succeed.
 fn is_retriable(error: ErrorCode) -> bool {

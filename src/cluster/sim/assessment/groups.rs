@@ -5,6 +5,7 @@ use super::findings::{has_uncommitted, is_leaderless};
 use super::history::{LagBounds, Period};
 use super::judge::{BrokerEvidence, Judge};
 use super::truth::{GroupTruth, PartitionTruth, Truth};
+use kafkarium_engine::share::SHARE_TOPIC;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
     CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow, GroupState,
@@ -17,8 +18,6 @@ use std::ops::RangeInclusive;
 const AGE_STEP_MS: u64 = 2_000;
 /// How many members can join a rebalance and leave it again between two samples.
 const JOINING_MAX: i64 = 2;
-/// The leaders of this topic store the progress of share groups.
-const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// A finding counts the rebalances of this period, in milliseconds.
 const REBALANCES_PERIOD_MS: u64 = 30_000;
 
@@ -51,7 +50,7 @@ impl Truth {
             names.any(|name| self.must_be(&name, |one| one.has_observable_high_watermark()))
         };
         let has_share_coordinators = || {
-            let mut names = self.partition_names().into_iter().filter(|name| *name.topic == *SHARE_STATE_TOPIC);
+            let mut names = self.partition_names().into_iter().filter(|name| *name.topic == *SHARE_TOPIC);
             names.all(|name| self.must_be(&name, |one| !is_leaderless(one) && !has_uncommitted(one)))
         };
         self.group_is(name, |group| {
@@ -182,8 +181,7 @@ impl Judge<'_> {
         };
         let brokers = self.broker_evidence();
         self.now().partition_names().iter().any(|partition| {
-            let is_needed =
-                self.now().may_be(partition, is_read) || is_share_group && *partition.topic == *SHARE_STATE_TOPIC;
+            let is_needed = self.now().may_be(partition, is_read) || is_share_group && *partition.topic == *SHARE_TOPIC;
             is_needed && self.lacked_high_watermark_of(partition, &brokers)
         })
     }

@@ -11,6 +11,7 @@ use super::groups::{ObservedGroupLookups, ObservedGroups};
 use super::shares;
 use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId};
+use kafkarium_engine::share::SHARE_TOPIC;
 use kafkarium_engine::share::snapshot::{SharePartitionProgressSnapshot, SharePartitionSnapshot};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{LONG_TRANSACTION_MS, LongTransaction, OpenTransaction, PartitionName, TransactionRow};
@@ -20,8 +21,6 @@ use std::sync::Arc;
 
 /// The topic that stores groups.
 const GROUPS_TOPIC: &str = "__consumer_offsets";
-/// The topic that stores the progress of share groups.
-const SHARE_STATE_TOPIC: &str = "__share_group_state";
 /// A new coordinator has loaded and reported its groups within this time, unless it has a problem, in milliseconds.
 const COORDINATOR_MOVE_MS: u64 = 500;
 /// A transaction that is open for this long moves to the top, in milliseconds.
@@ -168,7 +167,7 @@ impl ObservedGroupLookups for GroupObservationInputs<'_> {
 
     fn lacks_share_coordinator(&self) -> bool {
         let lacks_leader = |name: &PartitionName| !self.has_current_high_watermark(&name.topic, name.partition);
-        self.partitions.names_in_topic(SHARE_STATE_TOPIC).any(lacks_leader)
+        self.partitions.names_in_topic(SHARE_TOPIC).any(lacks_leader)
     }
 
     fn share_partition_lags(&self, group: &str) -> Vec<shares::SharePartitionLag> {
