@@ -160,7 +160,12 @@ fn has_topics(view: &ClusterView) -> bool {
 fn measure(size: ClusterSize) {
     let mut cluster_process = ClusterProcess::start(size);
     let config = ConnectionConfig::plaintext(&cluster_process.servers, "bench").expect("addresses");
-    let options = AttachOptions { config, name: "synthetic".to_owned(), requests_per_s: BUDGET, may_change: false };
+    let options = AttachOptions {
+        config,
+        name: "synthetic".to_owned(),
+        requests_per_s: BUDGET,
+        permission: kafkarium_attached::ChangePermission::ReadOnly,
+    };
     let started = Instant::now();
     let watched = AttachedCluster::start_observing(options).expect("threads");
     let backend = AttachedBackend::new(&watched);

@@ -120,6 +120,12 @@ pub(super) fn describe(
     Ok(Reply::success_with_data(lines.join("\n"), Value::Array(data)))
 }
 
+/// Whether a group has settings of its own. A cluster that refuses the request, as before Kafka 4.0, also refuses to change them.
+pub(super) fn has_group_overrides(group: &str, transport: &mut dyn Transport) -> bool {
+    let settings = fetch_settings(&ConfigResourceArg::Group(group.to_owned()), transport).unwrap_or_default();
+    settings.iter().any(|setting| setting.config_source == DYNAMIC_GROUP_CONFIG)
+}
+
 /// The settings of a topic itself, by name.
 pub(super) fn fetch_topic_overrides(
     topic: &str,

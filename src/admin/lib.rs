@@ -9,8 +9,10 @@
 
 pub mod acls;
 mod configs;
+pub mod current_metadata;
 pub mod groups;
 mod last_records;
+pub mod lookup;
 mod partitions;
 pub mod permissions;
 mod quorum;
@@ -51,6 +53,12 @@ pub trait Transport {
         self.send(to, request)
     }
 
+    /// Sends a request that only reads to several brokers, and returns the responses that arrive soon. A transport that cannot do that
+    /// returns none.
+    fn send_to_each(&mut self, _brokers: &[BrokerId], _request: &Request) -> Vec<(BrokerId, Response)> {
+        Vec::new()
+    }
+
     /// Waits before a request is repeated. False if the command has no time left.
     fn wait_before_retry(&mut self, pause: Duration) -> bool;
 
@@ -77,7 +85,7 @@ pub trait Transport {
         None
     }
 
-    /// Whether a command that only reads may remove leftovers that it finds.
+    /// Whether a command may remove leftovers that it finds and has not been asked about, such as the throttles of an earlier move.
     fn allows_cleanup(&self) -> bool {
         true
     }
@@ -213,6 +221,14 @@ impl AdminError {
     /// An error code of the broker, with a message of our own.
     fn from_code_and_reason(code: ErrorCode, reason: String) -> AdminError {
         AdminError { code: Some(code), ..AdminError::new(reason) }
+    }
+
+    /// Whether a later attempt may succeed, because a broker is failing over or cannot be reached.
+    pub fn is_temporary(&self) -> bool {
+        use ClientRequestErrorKind::{Authentication, OtherCluster, ReadOnly, UnsupportedApi, UnsupportedField};
+        let is_final =
+            |kind| matches!(kind, Authentication | OtherCluster | ReadOnly | UnsupportedApi | UnsupportedField);
+        self.is_retriable || self.no_response.is_some_and(|kind| !is_final(kind))
     }
 
     /// The reply of the command that failed.

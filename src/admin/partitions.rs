@@ -265,7 +265,7 @@ pub(super) fn delete_records(
     before: Option<i64>,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let topic = super::topics::fetch_topic_metadata(&partition.topic, transport)?;
+    let topic = super::topics::fetch_current_topic(&partition.topic, transport)?;
     let found = topic.partitions.iter().find(|part| part.partition_index == partition.partition);
     let leader = match found {
         Some(part) if part.leader_id.0 >= 0 => BrokerId(part.leader_id.0),

@@ -5,6 +5,7 @@
 //!
 //! Not here: settings of topics (`configs`) and records (`partitions`).
 
+use super::current_metadata::fetch_current_metadata;
 use super::{
     AdminError, RETRY_BACKOFF, TIMEOUT_MS, TopicDifference, Transport, check_error, fetch_metadata, format_broker_ids,
     format_counted_noun, send_request, str_bytes, to_wire_broker_id, with_retries,
@@ -20,7 +21,7 @@ use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListO
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse, DeleteTopicsRequest,
-    DescribeTopicPartitionsRequest, ListOffsetsRequest,
+    DescribeTopicPartitionsRequest, ListOffsetsRequest, MetadataResponse,
 };
 use kafkarium_base::format::format_table;
 use kafkarium_client::DestinationBroker;
@@ -64,7 +65,7 @@ pub(super) fn list(internal: bool, transport: &mut dyn Transport) -> Result<Repl
     Ok(Reply::success_with_data(text, Value::Array(data.collect())))
 }
 
-fn topic_name_of(topic: &MetadataResponseTopic) -> String {
+pub(super) fn topic_name_of(topic: &MetadataResponseTopic) -> String {
     topic.name.as_ref().map(|name| name.0.to_string()).unwrap_or_default()
 }
 
@@ -77,7 +78,18 @@ pub(super) fn fetch_topic_metadata(
     name: &str,
     transport: &mut dyn Transport,
 ) -> Result<MetadataResponseTopic, AdminError> {
-    let response = fetch_metadata(Some(name), transport)?;
+    only_topic(name, fetch_metadata(Some(name), transport)?)
+}
+
+/// The same from a broker that is not cut off, for commands that show or use its leaders' offsets.
+pub(super) fn fetch_current_topic(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<MetadataResponseTopic, AdminError> {
+    only_topic(name, fetch_current_metadata(name, transport)?.response)
+}
+
+fn only_topic(name: &str, response: MetadataResponse) -> Result<MetadataResponseTopic, AdminError> {
     let topic = response.topics.into_iter().next().ok_or_else(|| AdminError::new(format!("{name}: no answer")))?;
     match ErrorCode::from_code(topic.error_code) {
         // The topic exists; a partition without a leader reports this itself.
@@ -90,20 +102,38 @@ pub(super) fn fetch_topic_metadata(
     }
 }
 
+/// The metadata of a topic. If there is no such topic and the name is that of a partition, it has only that partition, whose number is returned too.
+pub(super) fn fetch_topic_or_partition(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<(MetadataResponseTopic, Option<i32>), AdminError> {
+    match (fetch_current_topic(name, transport), name.parse::<PartitionArg>()) {
+        (Ok(topic), _) => Ok((topic, None)),
+        // Without a response, a topic of that name may exist.
+        (Err(error), Ok(PartitionArg { topic, partition })) if error.code.is_some() && !error.is_retriable => {
+            Ok((select_partition(fetch_current_topic(&topic, transport)?, partition)?, Some(partition)))
+        }
+        (Err(error), _) => Err(error),
+    }
+}
+
+/// The metadata of a topic with only one of its partitions.
+pub(super) fn select_partition(
+    mut topic: MetadataResponseTopic,
+    number: i32,
+) -> Result<MetadataResponseTopic, AdminError> {
+    topic.partitions.retain(|partition| partition.partition_index == number);
+    if topic.partitions.is_empty() {
+        return Err(AdminError::new(format!("there is no partition {}-{number}", topic_name_of(&topic))));
+    }
+    Ok(topic)
+}
+
 pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let (mut topic, only) = match (fetch_topic_metadata(name, transport), name.parse::<PartitionArg>()) {
-        (Ok(topic), _) => (topic, None),
-        (Err(_), Ok(partition)) => (fetch_topic_metadata(&partition.topic, transport)?, Some(partition.partition)),
-        (Err(error), Err(_)) => return Err(error),
-    };
+    let (mut topic, only) = fetch_topic_or_partition(name, transport)?;
     let name = topic_name_of(&topic);
     topic.partitions.sort_by_key(|partition| partition.partition_index);
-    if let Some(number) = only {
-        topic.partitions.retain(|partition| partition.partition_index == number);
-        if topic.partitions.is_empty() {
-            return Err(AdminError::new(format!("there is no partition {name}-{number}")));
-        }
-    }
+
     let (starts, ends) = fetch_offset_ranges(&topic, transport);
     let eligible = fetch_eligible_leaders(&topic, transport);
     let mut lines = Vec::new();
@@ -428,10 +458,16 @@ fn fetch_eligible_leaders(
     // A broker limits the partitions in a response, and returns a cursor for the rest. Each response has at least one.
     let topics = vec![TopicRequest::default().with_name(topic.name.clone().unwrap_or_default())];
     let mut request = DescribeTopicPartitionsRequest::default().with_topics(topics);
+    let states: BTreeMap<_, _> =
+        topic.partitions.iter().map(|one| (one.partition_index, (one.leader_epoch, &one.isr_nodes))).collect();
     for _ in &topic.partitions {
         let sent = transport.send(DestinationBroker::Any, Request::DescribeTopicPartitions(request.clone()));
         let Ok(Response::DescribeTopicPartitions(response)) = sent else { break };
+
+        // A broker that is cut off describes an earlier state.
         let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
+        let partitions =
+            partitions.filter(|one| states.get(&one.partition_index) == Some(&(one.leader_epoch, &one.isr_nodes)));
         eligible.extend(partitions.filter_map(|one| Some((one.partition_index, one.eligible_leader_replicas?))));
 
         let Some(next) = response.next_cursor else { break };

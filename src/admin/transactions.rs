@@ -87,7 +87,7 @@ fn to_transactional_id(name: &str) -> TransactionalId {
     TransactionalId(str_bytes(name))
 }
 
-fn find_coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
+pub(crate) fn find_coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
     let request = FindCoordinatorRequest::default()
         .with_key_type(TRANSACTION_KEY_TYPE)
         .with_coordinator_keys(vec![str_bytes(name)]);
@@ -97,7 +97,7 @@ fn find_coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerI
     Ok(from_wire_broker_id(found.node_id))
 }
 
-fn describe_transaction(
+pub(crate) fn describe_transaction(
     name: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
@@ -107,7 +107,9 @@ fn describe_transaction(
     let found = response.transaction_states.into_iter().next();
     let found = found.ok_or_else(|| AdminError::new("the transactional id is not described"))?;
     match ErrorCode::from_code(found.error_code) {
-        ErrorCode::TransactionalIdNotFound => Err(AdminError::new(format!("there is no transactional id {name}"))),
+        error @ ErrorCode::TransactionalIdNotFound => {
+            Err(AdminError::from_code_and_reason(error, format!("there is no transactional id {name}")))
+        }
         _ => check_error(name, found.error_code, None).map(|()| found),
     }
 }

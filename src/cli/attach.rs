@@ -8,13 +8,13 @@ use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult};
 use super::http::HttpArgs;
-use super::node_faults;
+use super::node_faults::{self, HealPolicy};
 use super::output::{self, OutputFormat};
 use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
-use super::signals::register_shutdown_flag;
+use super::signals::ShutdownSignal;
 use clap::Args;
-use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster, NodeCommand};
+use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster, ChangePermission, NodeCommand};
 use kafkarium_command::{Command, Reply, resolve_selector};
 use kafkarium_http::HttpServer;
 use kafkarium_net::client_config::clusters::ClustersFile;
@@ -22,7 +22,7 @@ use kafkarium_net::config::ConnectionConfig;
 use kafkarium_player::{ClassIncident, LessonBackend};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_text::escape;
-use kafkarium_tui::terminal::run::{self, ConsoleExitReason, ConsoleOptions};
+use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use kafkarium_view::cluster_api::ClusterApi;
 use serde_json::{Value, json};
 use std::io::{Write, stdin};
@@ -87,12 +87,12 @@ pub(crate) fn attach_cluster(
     cluster: &ConnectionArgs,
     name: Option<&str>,
     budget: u32,
-    may_change: bool,
+    permission: ChangePermission,
 ) -> Result<AttachedCluster, CliError> {
-    if may_change {
+    if permission != ChangePermission::ReadOnly {
         cluster.check_writable()?;
     }
-    attach_with_config(cluster, cluster.connection_config()?, name, budget, may_change)
+    attach_with_config(cluster, cluster.connection_config()?, name, budget, permission)
 }
 
 /// The command with ids for the brokers that it names by their role. Only such a command observes the cluster first.
@@ -102,7 +102,7 @@ pub(crate) fn resolve_roles(connection: &ConnectionArgs, command: &Command) -> R
     {
         return Ok(command);
     }
-    let cluster = attach_cluster(connection, None, DEFAULT_BUDGET, false)?;
+    let cluster = attach_cluster(connection, None, DEFAULT_BUDGET, ChangePermission::ReadOnly)?;
     cluster.wait_for_brokers(ROLES_TIMEOUT);
     resolve_selector(command.clone(), |selector| cluster.resolve_brokers(selector)).map_err(CliError::failed)
 }
@@ -113,12 +113,12 @@ fn attach_with_config(
     config: ConnectionConfig,
     name: Option<&str>,
     requests_per_s: u32,
-    may_change: bool,
+    permission: ChangePermission,
 ) -> Result<AttachedCluster, CliError> {
     let name = name.or(cluster.cluster_name()).unwrap_or_default().to_owned();
     // The view shows what does not answer.
     let config = ConnectionConfig { on_stall: None, ..config };
-    let options = AttachOptions { config, name, requests_per_s, may_change };
+    let options = AttachOptions { config, name, requests_per_s, permission };
     AttachedCluster::start_observing(options).map_err(CliError::internal)
 }
 
@@ -154,7 +154,8 @@ impl AttachArgs {
     /// Shows the cluster until the user quits.
     pub(crate) fn run(&self) -> CliResult {
         let is_line_output = self.console.is_line_mode() || self.output == OutputFormat::Json;
-        let shutdown = if is_line_output { register_shutdown_flag()? } else { Arc::default() };
+        // Before the console opens, Ctrl-C has to end the question about the cluster.
+        let early_signal = is_line_output.then(ShutdownSignal::register).transpose()?;
         let schema_files = self.schema_files.load()?;
         let listener = self.http.bind()?;
         let which = self.resolve_cluster(is_line_output)?;
@@ -164,7 +165,10 @@ impl AttachArgs {
         let may_change = self.operate || which.allows_changes()?;
         let node_command = self.node_command(&which, may_change)?;
         let config = self.schemas.config_with_registry(&which)?;
-        let cluster = attach_with_config(&which, config, self.name.as_deref(), self.looks.budget, may_change)?;
+        let permission = if may_change { ChangePermission::Operator } else { ChangePermission::ReadOnly };
+        let cluster = attach_with_config(&which, config, self.name.as_deref(), self.looks.budget, permission)?;
+        let signal = early_signal.map_or_else(ShutdownSignal::register, Ok)?;
+        node_faults::close_on_signal(&cluster, &signal);
         cluster.use_schema_files(schema_files);
         if let Some(node_command) = node_command {
             cluster.use_node_command(node_command, false);
@@ -174,14 +178,15 @@ impl AttachArgs {
         // The console itself shows that no broker answers. Plain output starts with a complete view.
         let has_responded = !is_line_output || cluster.wait_for_brokers(FIRST_VIEW_TIMEOUT);
         if self.output == OutputFormat::Json {
-            return follow_events(&cluster, url, &shutdown);
+            return follow_events(&cluster, url, &signal.flag);
         }
         let mut backend = LessonBackend::new(AttachedBackend::new(&cluster).with_sql(RepeatingQuery::start));
         backend.cluster_lesson = Some(Box::new(ClassIncident::for_student(&cluster)?));
         if !is_line_output {
             let options = ConsoleOptions { schema_file_topics: self.schema_files.topics(), ..self.console.options() };
             let exit = run::run_console(backend, options);
-            node_faults::offer_to_heal(&cluster, matches!(exit, Ok(ConsoleExitReason::Quit)))?;
+            signal.set_ending(true);
+            node_faults::leave_cluster(&cluster, &signal, HealPolicy::AskOrKeep)?;
             return exit.map(drop).map_err(CliError::from);
         }
         if !has_responded {
@@ -192,9 +197,8 @@ impl AttachArgs {
             output::print_notice(&format!("kafkarium: HTTP at {url}"));
         }
 
-        // The session still reads standard input, so no question can follow it.
-        let result = self.console.run_line_mode(&mut backend, &shutdown, false);
-        node_faults::offer_to_heal(&cluster, false)?;
+        let result = self.console.run_line_mode(&mut backend, &signal.flag, false);
+        node_faults::leave_cluster(&cluster, &signal, HealPolicy::AskOrKeep)?;
         result
     }
 

@@ -2,7 +2,7 @@
 
 use super::buffered_output::BackgroundOutputWriter;
 use super::exit::{CliError, CliResult};
-use super::input::BomDecodingReader;
+use super::input::{BomDecodingReader, TerminalInput, is_in_background};
 use clap::Args;
 use clap::builder::TypedValueParser;
 use kafkarium_player::fill_in_outputs;
@@ -15,7 +15,7 @@ use kafkarium_view::ConsoleBackend;
 use std::io::{BufReader, BufWriter, IsTerminal, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The options of the console.
 #[derive(Debug, Clone, Default, Args)]
@@ -81,23 +81,25 @@ impl ConsoleArgs {
         // After any input, its end also ends the session.
         let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
         let is_interactive = std::io::stdin().is_terminal();
-        let ended = if is_in_background() {
-            session::run_plain_mode(backend, first, out, record, fill_in_outputs, shutdown, is_interactive)
+
+        // The session reads on a thread of its own, which has to leave the terminal to a question after it.
+        let has_ended = Arc::new(AtomicBool::new(false));
+        let input: Box<dyn Read + Send> = if is_in_background() {
+            Box::new(std::io::empty())
+        } else if is_interactive {
+            let has_ended = Arc::clone(&has_ended);
+            Box::new(TerminalInput(move || has_ended.load(Ordering::Acquire)))
         } else {
-            let lines = first.chain(BufReader::new(BomDecodingReader::new(std::io::stdin())));
-            session::run_plain_mode(backend, lines, out, record, fill_in_outputs, shutdown, is_interactive)
+            Box::new(std::io::stdin())
         };
+
+        let lines = first.chain(BufReader::new(BomDecodingReader::new(input)));
+        let ended = session::run_plain_mode(backend, lines, out, record, fill_in_outputs, shutdown, is_interactive);
+        has_ended.store(true, Ordering::Release);
         let has_failed = ended.map_err(CliError::from)?;
         // The failure was reported already.
         if has_failed && !is_interactive { Err(CliError::failed("")) } else { Ok(()) }
     }
-}
-
-/// Whether reading from the terminal would stop the process: `kafkarium up > log &`.
-fn is_in_background() -> bool {
-    let stdin = std::io::stdin();
-    let foreground = stdin.is_terminal().then(|| rustix::termios::tcgetpgrp(&stdin).ok()).flatten();
-    foreground.is_some_and(|group| group != rustix::process::getpgrp())
 }
 
 fn parse_theme(name: &str) -> Result<ThemeName, String> {

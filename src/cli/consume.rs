@@ -124,7 +124,7 @@ impl ConsumeArgs {
         };
         let mut driver = TcpClientDriver::from_config(
             AnyConsumer::new(&self.wanted, options, new_member_id),
-            self.cluster.connection_config()?,
+            self.cluster.connection_config()?.with_current_broker_first(&self.wanted.topic).await,
         );
         let schemas = self.schemas.build_topic_schemas(&self.cluster, files)?;
         let mut out = BufWriter::with_capacity(1 << 16, escape::sanitized_stdout());

@@ -14,7 +14,7 @@ use super::remote_args::AdminCommandArgs;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand, value_parser};
 use kafkarium_admin::groups::offsets;
 use kafkarium_command::GroupCommand;
-use kafkarium_command::values::ConsumeStartPosition;
+use kafkarium_command::values::ResetPosition;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -29,7 +29,7 @@ pub(crate) enum GroupSubcommand {
     /// `reset GROUP --from-file FILE`.
     ResetFromFile { name: String, file: PathBuf, execute: bool },
     /// `reset GROUP --all-topics --to PLACE`.
-    ResetAll { name: String, to: ConsumeStartPosition, execute: bool },
+    ResetAll { name: String, to: ResetPosition, execute: bool },
     /// `export GROUP`.
     Export { name: String, exact_cells: bool },
 }
@@ -45,14 +45,14 @@ impl Subcommand for GroupSubcommand {
             .long("from-file")
             .value_name("FILE")
             .value_parser(value_parser!(PathBuf))
-            .conflicts_with_all(["topic", "to"])
+            .conflicts_with_all(["topic", "partition", "to"])
             .help(
                 "Reset the group to the offsets in a file with lines of topic,partition,offset; - reads standard input",
             );
         let all = Arg::new(ALL_TOPICS)
             .long("all-topics")
             .action(ArgAction::SetTrue)
-            .conflicts_with_all(["topic", FILE])
+            .conflicts_with_all(["topic", "partition", FILE])
             .help("Reset the group in every topic for which it has committed offsets");
         // A reset without --execute is a preview already.
         let dry_run =
@@ -92,7 +92,7 @@ impl FromArgMatches for GroupSubcommand {
             }),
             Some(("reset", reset)) if reset.get_flag(ALL_TOPICS) => Ok(GroupSubcommand::ResetAll {
                 name: name(reset),
-                to: reset.get_one::<ConsumeStartPosition>("to").copied().unwrap_or(ConsumeStartPosition::Earliest),
+                to: *reset.get_one::<ResetPosition>("to").expect("it is required without a file"),
                 execute: reset.get_flag("execute"),
             }),
             _ => GroupCommand::from_arg_matches(matches).map(GroupSubcommand::Language),

@@ -6,8 +6,10 @@ use super::exit::{CliError, ExitStatus};
 pub(crate) use kafkarium_text::{BomDecodingReader, decode_utf8};
 
 use kafkarium_text::{FileSizeLimit, TextFile, escape, read_whole, read_whole_utf8};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
 use std::fs::File;
-use std::io::{self, BufRead, Read, Write};
+use std::io::{self, BufRead, BufReader, IsTerminal, Read, Write};
 use std::path::Path;
 
 /// What errors call standard input.
@@ -46,6 +48,48 @@ pub(crate) fn read_stdin_line() -> io::Result<Option<String>> {
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
     Ok(Some(line).filter(|line| !line.is_empty()))
+}
+
+/// The terminal on standard input, as a reader that ends when its function returns true. A blocked read of `io::stdin` cannot be
+/// ended, and would take the answer to a later question.
+pub(crate) struct TerminalInput<F>(pub(crate) F);
+
+impl<F: Fn() -> bool> Read for TerminalInput<F> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
+        let stdin = io::stdin();
+        loop {
+            let ready = poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&POLL_INTERVAL));
+            match ready {
+                _ if self.0() => return Ok(0),
+                Ok(0) | Err(Errno::INTR) => {}
+                Ok(_) => return Ok(rustix::io::read(&stdin, buffer)?),
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+}
+
+/// Like [`read_stdin_line`], but at a terminal it returns `None` as soon as `is_cancelled` is true.
+///
+/// # Errors
+/// If the stream fails, or the line is too long.
+pub(crate) fn read_answer(is_cancelled: impl Fn() -> bool) -> io::Result<Option<String>> {
+    if !io::stdin().is_terminal() {
+        return read_stdin_line();
+    }
+
+    // A terminal returns one line for each read, so the buffer keeps nothing back.
+    let mut line = String::new();
+    BufReader::new(TerminalInput(is_cancelled).take(LINE_BYTES_MAX as u64)).read_line(&mut line)?;
+    Ok(Some(line).filter(|line| !line.is_empty()))
+}
+
+/// Whether reading from the terminal would stop the process: `kafkarium up > log &`.
+pub(crate) fn is_in_background() -> bool {
+    let stdin = io::stdin();
+    let foreground = stdin.is_terminal().then(|| rustix::termios::tcgetpgrp(&stdin).ok()).flatten();
+    foreground.is_some_and(|group| group != rustix::process::getpgrp())
 }
 
 /// Reads a whole file of text.

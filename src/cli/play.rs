@@ -10,7 +10,7 @@ use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::host::TimingArg;
 use super::http::{HttpArgs, RegistryServerArgs};
-use super::input::{read_stdin_line, read_text_file};
+use super::input::{read_answer, read_text_file};
 use super::open::OpenTarget;
 use super::play_attached::AttachedLessonCluster;
 use super::play_recorder::{self, LessonRecorder};
@@ -69,9 +69,12 @@ pub(crate) struct PlayLessonArgs {
     /// With --live, the defaults of timeouts and intervals [default: those of the lesson]
     #[arg(long, value_enum, requires = "live")]
     timing: Option<TimingArg>,
-    /// Play on an existing cluster, such as Apache Kafka: only lessons that can run there, with topics of their own
+    /// Play on an existing cluster, such as Apache Kafka: a lesson changes and deletes only the topics and groups that it creates
     #[arg(long, conflicts_with_all = ["live", "update", "course", "screenshots", "sandbox", "seed", "seeds", "size"])]
     attached: bool,
+    /// With --attached, also allow changes of what the lesson has not created; they are not reverted
+    #[arg(long, requires = "attached")]
+    operate: bool,
     /// With --attached, the shell command that stops and starts nodes: {verb} is kill, stop, suspend, resume or start,
     /// and {id} is the node; with {peer} it also gets cut and heal
     #[arg(long, value_name = "COMMAND", requires = "attached")]
@@ -153,7 +156,7 @@ impl PlayLessonArgs {
     }
 
     fn attached_cluster(&self) -> Result<AttachedLessonCluster<'_>, CliError> {
-        AttachedLessonCluster::new(&self.cluster, self.node_command.as_ref())
+        AttachedLessonCluster::new(&self.cluster, self.node_command.as_ref(), self.operate)
     }
 
     fn course_lessons(&self) -> Vec<String> {
@@ -336,7 +339,7 @@ impl PlayLessonArgs {
         for seed in (0..self.seeds).map(|offset| first.wrapping_add(offset.into())) {
             let varied = Arc::new(Lesson { seed, ..lesson.clone() });
             let mut host = timeline_with_progress(&varied);
-            let mismatch = play_to_end(&mut LessonPlayer::new(varied), &mut host, |_| Ok(()))?;
+            let mismatch = play_to_end(&mut LessonPlayer::new(varied), &mut host, |_, _| Ok(()))?;
             failures.extend(mismatch.map(|mismatch| (seed.to_string(), mismatch)));
         }
 
@@ -435,8 +438,8 @@ impl PlayLessonArgs {
 /// Plays a lesson, and prints it as lines.
 pub(super) fn print_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> CliResult {
     let mut player = LessonPlayer::new(Arc::new(lesson));
-    let print = |passage: &ShownLessonPart| {
-        output::print_text(&lesson::format_lesson_part(passage)).and_then(|()| ask_question(passage))
+    let print = |passage: &ShownLessonPart, host: &dyn LessonHost| {
+        output::print_text(&lesson::format_lesson_part(passage)).and_then(|()| ask_question(passage, host))
     };
     if let Some(mismatch) = play_to_end(&mut player, host, print)? {
         return Err(CliError::failed(mismatch));
@@ -465,7 +468,7 @@ pub(super) fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<
     let name = lesson.name.clone();
     let started_at = Instant::now();
     let mut player = LessonPlayer::new(Arc::new(lesson));
-    let mismatch = play_to_end(&mut player, host, |_| Ok(()))?;
+    let mismatch = play_to_end(&mut player, host, |_, _| Ok(()))?;
     let text = match &mismatch {
         None => {
             let (_, steps) = player.progress();
@@ -482,12 +485,14 @@ pub(super) fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<
 fn play_to_end(
     player: &mut LessonPlayer,
     host: &mut dyn LessonHost,
-    mut on_passage: impl FnMut(&ShownLessonPart) -> CliResult,
+    mut on_passage: impl FnMut(&ShownLessonPart, &dyn LessonHost) -> CliResult,
 ) -> Result<Option<LessonMismatch>, CliError> {
     loop {
         let label = player.next_line().map_or_else(|| player.lesson().file.clone(), |line| format!("`{}`", line.text));
         match sim_progress::while_running(&label, || player.play_next(host)) {
-            Some(Ok(passage)) => on_passage(&passage)?,
+            // The step has failed, or not, only because the user has left.
+            _ if host.is_stopped() => return Err(CliError::failed("")),
+            Some(Ok(passage)) => on_passage(&passage, host)?,
             Some(Err(mismatch)) => return Ok(Some(mismatch)),
             None => return Ok(None),
         }
@@ -545,7 +550,7 @@ fn update_lesson_outputs(lesson: Lesson) -> CliResult {
     let before = lesson.source.clone();
     let mut host = timeline_with_progress(&lesson);
     let mut player = LessonPlayer::for_output_capture(Arc::new(lesson));
-    if let Some(mismatch) = play_to_end(&mut player, &mut host, |_| Ok(()))? {
+    if let Some(mismatch) = play_to_end(&mut player, &mut host, |_, _| Ok(()))? {
         return Err(CliError::failed(mismatch));
     }
     let after = player.updated_source();
@@ -561,12 +566,15 @@ fn update_lesson_outputs(lesson: Lesson) -> CliResult {
 }
 
 /// Waits for an answer at a terminal, and prints the right one.
-fn ask_question(passage: &ShownLessonPart) -> CliResult {
+fn ask_question(passage: &ShownLessonPart, host: &dyn LessonHost) -> CliResult {
     let ShownLessonPart::Question(question) = passage else { return Ok(()) };
     let mut chosen = None;
     if io::stdin().is_terminal() {
         output::print_notice(&lesson::format_answer_prompt(question));
-        chosen = read_stdin_line()?.and_then(|line| lesson::parse_choice(&line, question));
+        chosen = read_answer(|| host.is_stopped())?.and_then(|line| lesson::parse_choice(&line, question));
+    }
+    if host.is_stopped() {
+        return Ok(());
     }
     output::print_text(&lesson::format_correct_answer(question, chosen))
 }

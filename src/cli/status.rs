@@ -8,7 +8,7 @@ use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use super::progress::with_wait_notice;
 use clap::Args;
-use kafkarium_attached::ClusterHealth;
+use kafkarium_attached::{ChangePermission, ClusterHealth};
 use kafkarium_command::Reply;
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ pub(crate) struct StatusArgs {
 impl StatusArgs {
     /// Checks the cluster once and prints the result.
     pub(crate) fn run(&self) -> CliResult {
-        let cluster = attach::attach_cluster(&self.cluster, None, self.looks.budget, false)?;
+        let cluster = attach::attach_cluster(&self.cluster, None, self.looks.budget, ChangePermission::ReadOnly)?;
         let reason = if self.why {
             "--why observes the cluster, and --for says how long"
         } else {

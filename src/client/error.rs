@@ -20,6 +20,8 @@ pub enum ClientRequestErrorKind {
     Connection,
     /// The broker refused the login.
     Authentication,
+    /// The source of tokens for the login has failed. A retry may succeed.
+    NoToken,
     /// The broker supports no version of the API that this client supports.
     UnsupportedApi,
     /// The newest version that both sides support lacks a field that the request uses.

@@ -327,8 +327,9 @@ fn group_command_line(command: &GroupCommand) -> CommandLine {
     match command {
         GroupCommand::List => CommandLine::new("group list"),
         GroupCommand::Describe { name } => CommandLine::new("group describe").arg(name),
-        GroupCommand::Reset { name, topic, to, execute } => {
-            CommandLine::new("group reset").arg(name).arg(topic).flag("--to", to).flag_if("--execute", *execute)
+        GroupCommand::Reset { name, topic, partition, to, execute } => {
+            let line = CommandLine::new("group reset").arg(name).arg(topic).optional_flag("--partition", *partition);
+            line.flag("--to", to).flag_if("--execute", *execute)
         }
         GroupCommand::Delete { name } => CommandLine::new("group delete").arg(name),
     }

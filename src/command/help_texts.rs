@@ -421,7 +421,11 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "group reset",
         "With `--execute` the group's consumers continue at the new offsets: they read records again, or skip some. Refused while the group has members.",
-        &["group reset billing orders --to earliest", "group reset billing orders --to -100 --execute"],
+        &[
+            "group reset billing orders --to earliest",
+            "group reset billing orders --to -100 --execute",
+            "group reset billing orders-2 --to +1 --execute",
+        ],
         &["group describe"],
     ),
     define_help(

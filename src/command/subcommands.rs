@@ -9,7 +9,7 @@ use super::broker_selector::BrokerSelector;
 use super::predicate::ClusterPredicate;
 use super::values::{
     ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, PartitionArg, Percentage,
-    RecordRate, ReplicaAssignmentArg, SkewMillis,
+    RecordRate, ReplicaAssignmentArg, ResetPosition, SkewMillis,
 };
 use crate::record_filter::{self, RecordFilter};
 use crate::records::{NULL_ESCAPE, RawRecordFields, encode_byte_escapes};
@@ -259,12 +259,15 @@ pub enum GroupCommand {
         /// The group
         #[arg(value_name = "GROUP")]
         name: String,
-        /// The topic
+        /// The topic, or one of its partitions: orders-2
         #[arg(value_name = "TOPIC")]
         topic: String,
-        /// earliest, latest, an offset, -10 (the last ten records of each partition), 5m (five minutes ago) or a timestamp
+        /// Reset only this partition of the topic
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+        partition: Option<i32>,
+        /// earliest, latest, an offset, +1 (skip one record), -10 (the last ten records of each partition), 5m (five minutes ago) or a timestamp
         #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
-        to: ConsumeStartPosition,
+        to: ResetPosition,
         /// Reset the group; without this option its offsets stay
         #[arg(long)]
         execute: bool,
@@ -285,6 +288,17 @@ impl GroupCommand {
             GroupCommand::List | GroupCommand::Describe { .. } => false,
             GroupCommand::Reset { execute, .. } => *execute,
             GroupCommand::Delete { .. } => true,
+        }
+    }
+
+    /// The partition that a reset names, if it is not for a whole topic. A topic whose name looks like that of a partition comes first.
+    pub fn partition_to_reset(&self, is_topic: impl Fn(&str) -> bool) -> Option<PartitionArg> {
+        match self {
+            GroupCommand::Reset { topic, partition: Some(partition), .. } => {
+                Some(PartitionArg { topic: topic.clone(), partition: *partition })
+            }
+            GroupCommand::Reset { topic, .. } if !is_topic(topic) => topic.parse().ok(),
+            _ => None,
         }
     }
 }

@@ -500,6 +500,11 @@ fn any_start_position() -> impl Strategy<Value = ConsumeStartPosition> {
     ]
 }
 
+fn any_reset_position() -> impl Strategy<Value = values::ResetPosition> {
+    use values::ResetPosition::{Forward, Log};
+    prop_oneof![any_start_position().prop_map(Log), any::<u64>().prop_map(Forward)]
+}
+
 fn any_produce() -> impl Strategy<Value = Command> {
     let rate = any_rate();
     let text = || proptest::option::of(".{0,12}");
@@ -772,8 +777,11 @@ fn any_command() -> impl Strategy<Value = Command> {
             let with = AcknowledgeTypeArg::Release;
             Command::Consume(ConsumeCommand::Acknowledge { name, with })
         }),
-        (".{1,12}", any_name(), any_start_position(), any::<bool>())
-            .prop_map(|(name, topic, to, execute)| Command::Group(GroupCommand::Reset { name, topic, to, execute })),
+        (".{1,12}", any_name(), proptest::option::of(0..99_i32), any_reset_position(), any::<bool>()).prop_map(
+            |(name, topic, partition, to, execute)| {
+                Command::Group(GroupCommand::Reset { name, topic, partition, to, execute })
+            }
+        ),
         ".{1,12}".prop_map(|name| Command::Group(GroupCommand::Delete { name })),
         (any_predicate(), any_duration()).prop_map(|(predicate, within)| Command::Wait { predicate, within }),
         any_predicate().prop_map(|predicate| Command::Expect { predicate }),

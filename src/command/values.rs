@@ -625,6 +625,39 @@ impl fmt::Display for ConsumeStartPosition {
     }
 }
 
+/// The new offsets of `group reset`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ResetPosition {
+    /// A position in the log, as for `consume --from`.
+    Log(ConsumeStartPosition),
+    /// So many offsets after the committed one: `+1`.
+    Forward(u64),
+}
+
+impl FromStr for ResetPosition {
+    type Err = String;
+    fn from_str(text: &str) -> Result<ResetPosition, String> {
+        let position = match text.strip_prefix('+') {
+            Some(count) => count.parse().ok().map(ResetPosition::Forward),
+            None => None,
+        };
+        position.or_else(|| text.parse().ok().map(ResetPosition::Log)).ok_or_else(|| {
+            format!(
+                "`{text}` is not a start position: write earliest, latest, 120, +1, -10, 5m or 2026-01-31T12:00:00Z"
+            )
+        })
+    }
+}
+
+impl fmt::Display for ResetPosition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ResetPosition::Log(position) => position.fmt(f),
+            ResetPosition::Forward(count) => write!(f, "+{count}"),
+        }
+    }
+}
+
 /// The name of an API of clients or between brokers. Parsing ignores case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ApiNameArg(pub &'static str);

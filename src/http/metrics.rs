@@ -134,13 +134,14 @@ fn write_counts_by_leader(
     out: &mut MetricSampleWriter,
     matches: impl Fn(&PartitionReport) -> Option<bool>,
 ) {
-    let mut counts: BTreeMap<i32, Option<u32>> = BTreeMap::new();
+    let mut counts: BTreeMap<i32, u32> = BTreeMap::new();
     for partition in &source.report.partitions {
         let Some(leader) = partition.leader else { continue };
-        let count = counts.entry(leader).or_insert(Some(0));
-        *count = count.zip(matches(partition)).map(|(count, matches)| count + u32::from(matches));
+        // The 0 of a broker that leads nothing would pass for the sum of the cluster.
+        let Some(is_counted) = matches(partition) else { return };
+        *counts.entry(leader).or_default() += u32::from(is_counted);
     }
-    write_per_broker(source, out, |broker| counts.get(&broker.id).copied().unwrap_or(Some(0)));
+    write_per_broker(source, out, |broker| Some(counts.get(&broker.id).copied().unwrap_or(0)));
 }
 
 /// A value that the active controller reports.
@@ -240,7 +241,9 @@ pub static METRICS: &[PrometheusMetric] = &[
         PARTITION_LABELS,
         "1 if the partition is under-replicated",
         |seen, out| {
-            write_per_partition(seen, out, |one| Some(u8::from(one.under_replicated)));
+            // Without a broker, the ISRs are those of the past.
+            let is_current = seen.report.brokers.iter().any(|broker| broker.is_up);
+            write_per_partition(seen, out, |one| is_current.then_some(u8::from(one.under_replicated)));
         },
     ),
     define_gauge("kafka_consumergroup_members", &["consumergroup"], "Members of a group", |seen, out| {
@@ -412,10 +415,10 @@ pub static METRICS: &[PrometheusMetric] = &[
     define_gauge(
         "kafka_controller_kafkacontroller_activecontrollercount",
         BROKER_LABELS,
-        "1 for the active controller",
+        "1 for the active controller; 0 for all if there is none, and missing if that is unknown",
         |seen, out| {
-            let is_asked = seen.report.controller.is_some();
-            write_per_broker(seen, out, |broker| is_asked.then(|| u8::from(seen.report.controller == Some(broker.id))));
+            let is_known = seen.report.controller.is_some() || seen.report.lacks_controller;
+            write_per_broker(seen, out, |broker| is_known.then(|| u8::from(seen.report.controller == Some(broker.id))));
             let is_listed =
                 seen.report.brokers.iter().filter(is_broker_up).any(|broker| Some(broker.id) == seen.report.controller);
             if !is_listed {
@@ -583,6 +586,19 @@ mod tests {
     fn an_unknown_cluster_reports_only_zero_brokers() {
         let page = render_page(&ClusterReport::default(), &WatermarkHistory::default());
         assert_eq!(page.lines().filter(|line| !line.starts_with('#')).collect::<Vec<_>>(), ["kafka_brokers 0"]);
+    }
+
+    #[test]
+    fn an_unknown_value_is_missing_and_none_is_zero() {
+        let page = |report: ClusterReport| render_page(&report, &WatermarkHistory::default());
+        let controllers = "kafka_controller_kafkacontroller_activecontrollercount";
+
+        let lost = page(ClusterReport { controller: None, lacks_controller: true, ..report() });
+        assert_eq!(values(&lost, controllers), [r#"{broker="1"} 0"#, r#"{broker="2"} 0"#]);
+        assert!(!page(ClusterReport { controller: None, ..report() }).contains(controllers));
+
+        let partitions = vec![PartitionReport { min_isr: None, ..partition("orders", Some(2), &[2]) }];
+        assert!(!page(ClusterReport { partitions, ..report() }).contains("underminisrpartitioncount"));
     }
 
     #[test]

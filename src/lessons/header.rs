@@ -21,6 +21,7 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
         "title" => lesson.title = value.to_owned(),
         "teaches" => lesson.teaches = value.to_owned(),
         "set" => lesson.settings = parse_broker_settings(value)?,
+        "at-most" => lesson.setting_limits = parse_setting_limits(value)?,
         "racks" if value.split(',').any(|name| name.split_whitespace().count() != 1) => {
             return Err(format!("racks are names with commas between, as a,b,c, not `{value}`"));
         }
@@ -57,7 +58,7 @@ pub(crate) fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), S
         other => {
             return Err(format!(
                 "`{other}` is not a field of the header: title, teaches, level, needs, dedicated-controllers, \
-                 racks, timing, set, seed, vary, checks, live, secure"
+                 racks, timing, set, at-most, seed, vary, checks, live, secure"
             ));
         }
     }
@@ -73,4 +74,13 @@ fn parse_broker_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
         Ok(setting)
     };
     text.split_whitespace().map(setting).collect()
+}
+
+/// Settings of the brokers whose values are numbers.
+fn parse_setting_limits(text: &str) -> Result<Vec<KeyValueArg>, String> {
+    let limits = parse_broker_settings(text)?;
+    match limits.iter().find(|limit| limit.value.parse::<i64>().is_err()) {
+        Some(limit) => Err(format!("at-most takes numbers, not `{limit}`")),
+        None => Ok(limits),
+    }
 }

@@ -99,6 +99,7 @@ fn parse_with_seed(
         brokers: 3,
         dedicated_controllers: 0,
         settings: Vec::new(),
+        setting_limits: Vec::new(),
         racks: String::new(),
         timing: Timing::Lab,
         seed: 1,

@@ -49,6 +49,11 @@ impl SaslAccount {
         self.login_failures.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether it logs in with tokens, whose principal can change.
+    pub(crate) fn uses_tokens(&self) -> bool {
+        matches!(self.source, SaslCredentialSource::Tokens(_))
+    }
+
     /// Why there is no further attempt to log in; `None`: one is allowed.
     pub(crate) fn lockout_reason(&self) -> Option<String> {
         let login_failures = self.login_failures_guard();

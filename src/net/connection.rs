@@ -7,6 +7,7 @@
 //!
 //! Not here: which connections exist, and timeouts.
 
+use super::account::SaslAccount;
 use super::address::BrokerAddress;
 use super::config::ConnectionConfig;
 use super::{account, compat, tls};
@@ -16,13 +17,14 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::consumer::validation;
 use kafkarium_client::login::{LoginError, SaslClientExchange, SaslSessionLifetime};
 use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_client::sasl::SaslCredentials;
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, ClientRequestResult, max_request_version};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use std::{fmt, io};
@@ -108,6 +110,8 @@ pub(crate) enum ConnectionCloseReason {
     Closed,
     /// The broker refused our credentials: an immediate retry would only lock the account.
     AuthFailed,
+    /// The source of tokens has failed, so no broker was asked.
+    NoToken,
     /// The other side rejected our certificate.
     ClientCertRejected,
     /// The broker has another cluster id than the bootstrap server.
@@ -194,6 +198,8 @@ pub(crate) struct ConnectionReceiveActivity {
     received_bytes: AtomicU64,
     /// The moment from which silence counts, in milliseconds of the driver's clock.
     last_activity_ms: AtomicU64,
+    /// How many attempts to log in are waiting for a token.
+    token_waits: AtomicU32,
 }
 
 impl ConnectionReceiveActivity {
@@ -205,6 +211,11 @@ impl ConnectionReceiveActivity {
     /// When the last byte came, or when our last request arrives at the latest, in milliseconds of the driver's clock.
     pub(crate) fn last_activity_ms(&self) -> u64 {
         self.last_activity_ms.load(Ordering::Relaxed)
+    }
+
+    /// Whether the connection waits for a token. That says nothing about the broker, so no request times out meanwhile.
+    pub(crate) fn awaits_token(&self) -> bool {
+        self.token_waits.load(Ordering::Acquire) > 0
     }
 }
 
@@ -231,9 +242,35 @@ impl ConnectionActivityTracker {
         self.activity.last_activity_ms.fetch_max(self.now_ms(), Ordering::Relaxed);
     }
 
+    /// Gets the credentials for a login. The broker's silence counts only from then on.
+    async fn await_credentials(&self, account: &SaslAccount) -> Result<SaslCredentials, ConnectError> {
+        let _wait = TokenWait::begin(self);
+        account.credentials().await.map_err(|reason| ConnectError {
+            kind: ConnectionCloseReason::NoToken,
+            ..ConnectError::new(ConnectionSetupStep::Login, reason)
+        })
+    }
+
     fn record_sent(&self, bytes: usize) {
         let arrives_ms = self.now_ms() + (bytes as u64 / SLOWEST_BYTES_PER_MS).min(SEND_GRACE_MS_MAX);
         self.activity.last_activity_ms.fetch_max(arrives_ms, Ordering::Relaxed);
+    }
+}
+
+/// Marks a connection as waiting for a token until it is dropped, which also happens if another address wins the race to connect.
+struct TokenWait<'a>(&'a ConnectionActivityTracker);
+
+impl TokenWait<'_> {
+    fn begin(tracker: &ConnectionActivityTracker) -> TokenWait<'_> {
+        tracker.activity.token_waits.fetch_add(1, Ordering::AcqRel);
+        TokenWait(tracker)
+    }
+}
+
+impl Drop for TokenWait<'_> {
+    fn drop(&mut self) {
+        self.0.record_received(0);
+        self.0.activity.token_waits.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
@@ -370,7 +407,7 @@ impl ClientSocketStream {
         config: &ConnectionConfig,
         versions: &ApiVersionRanges,
     ) -> Result<Option<SaslSessionLifetime>, ConnectError> {
-        let Some(mut login) = begin_login(config, versions).await? else { return Ok(None) };
+        let Some(mut login) = begin_login(config, versions, &self.tracker).await? else { return Ok(None) };
         for correlation_id in 0.. {
             let frame =
                 with_step_timeout(ConnectionSetupStep::Login, self.exchange(&login.next_request(correlation_id)))
@@ -389,14 +426,18 @@ impl ClientSocketStream {
 }
 
 /// Gets the token for a login before a connection is opened: that can take longer than a broker waits for the login.
-pub(crate) async fn prefetch_token(config: &ConnectionConfig) -> Result<(), ConnectError> {
+pub(crate) async fn prefetch_token(
+    config: &ConnectionConfig,
+    tracker: &ConnectionActivityTracker,
+) -> Result<(), ConnectError> {
     let Some(account) = &config.account else { return Ok(()) };
-    account.credentials().await.map(drop).map_err(|reason| ConnectError::new(ConnectionSetupStep::Login, reason))
+    tracker.await_credentials(account).await.map(drop)
 }
 
 async fn begin_login(
     config: &ConnectionConfig,
     versions: &ApiVersionRanges,
+    tracker: &ConnectionActivityTracker,
 ) -> Result<Option<SaslClientExchange>, ConnectError> {
     let Some(account) = &config.account else { return Ok(None) };
     if let Some(reason) = account.lockout_reason() {
@@ -405,8 +446,7 @@ async fn begin_login(
             ..ConnectError::new(ConnectionSetupStep::Login, reason)
         });
     }
-    let credentials =
-        account.credentials().await.map_err(|reason| ConnectError::new(ConnectionSetupStep::Login, reason))?;
+    let credentials = tracker.await_credentials(account).await?;
     let newest = versions.get(&SASL_AUTHENTICATE).map_or(0, |(_, newest)| *newest);
     let login =
         SaslClientExchange::new(account.mechanism, &credentials, &account::random_nonce(), &config.client_id, newest);
@@ -454,7 +494,7 @@ async fn open(
     tracker: ConnectionActivityTracker,
 ) -> Result<NegotiatedBrokerConnection, ConnectError> {
     let addresses = resolve_broker_address(address).await?;
-    prefetch_token(config).await?;
+    prefetch_token(config, &tracker).await?;
     let stream = connect_tcp(&addresses).await?;
     let mut broker_stream = ClientSocketStream::from_tcp_stream(stream, address, config, tracker)
         .await
@@ -646,7 +686,7 @@ impl ConnectionWriteHalf<'_> {
 
     /// Logs in again. Responses to earlier requests may still arrive meanwhile.
     async fn reauthenticate(&mut self) -> Result<(), ConnectError> {
-        let Some(mut login) = begin_login(self.config, &self.versions).await? else { return Ok(()) };
+        let Some(mut login) = begin_login(self.config, &self.versions, self.tracker).await? else { return Ok(()) };
         loop {
             self.correlation_id = self.correlation_id.wrapping_add(1);
             let (sender, receiver) = oneshot::channel();
@@ -663,6 +703,10 @@ impl ConnectionWriteHalf<'_> {
                 Ok(session) => {
                     self.reauth_at = reauth_deadline(session);
                     return Ok(());
+                }
+                // A broker refuses a token of another principal only on this connection (KIP-368), so a new one is opened at once.
+                Err(login_error) if self.config.account.as_ref().is_some_and(|account| account.uses_tokens()) => {
+                    return Err(ConnectError::new(ConnectionSetupStep::Login, login_error));
                 }
                 Err(login_error) => return Err(on_login_error(self.config, &login_error).await),
             }

@@ -131,7 +131,7 @@ async fn run_steps(
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
     done(ConnectionSetupStep::Resolve, format!("{} is {listed}", address.host));
     // The login reports an error, after the steps that work.
-    let _ = prefetch_token(config).await;
+    let _ = prefetch_token(config, &ConnectionActivityTracker::without_driver()).await;
     let started_at = Instant::now();
     let stream = connect_tcp(&found).await?;
     done(

@@ -56,7 +56,7 @@ pub struct TcpClientDriver<M> {
     connections: BTreeMap<ConnectionTarget, ClientConnectionTaskHandle>,
     deadlines: BTreeMap<u64, RequestDeadline>,
     started_at: Instant,
-    rotation: AddressRotation,
+    pub(crate) rotation: AddressRotation,
     last_connection_id: u64,
     event_receiver: mpsc::UnboundedReceiver<ClientTransportEvent>,
     event_sender: mpsc::UnboundedSender<ClientTransportEvent>,
@@ -123,6 +123,11 @@ impl<M: Client> TcpClientDriver<M> {
             + self.connections.values().map(|connection| connection.activity.received_bytes()).sum::<u64>()
     }
 
+    /// Whether a login waits for its token.
+    pub fn awaits_token(&self) -> bool {
+        self.connections.values().any(|connection| connection.activity.awaits_token())
+    }
+
     /// Whether a broker has refused our credentials.
     pub fn is_auth_failed(&self) -> bool {
         self.auth_backoff.is_some()
@@ -175,6 +180,10 @@ impl<M: Client> TcpClientDriver<M> {
     }
 
     fn describe_missing_response(&self, request: &RequestDeadline) -> String {
+        if self.awaits_token() {
+            return "the token for the login has not arrived yet".to_owned();
+        }
+
         let peer = match &request.destination {
             ConnectionTarget::Broker(id) | ConnectionTarget::Coordinator(id) => format!("broker {id}"),
             ConnectionTarget::Bootstrap(_) => self.config.bootstrap_servers(),
@@ -321,6 +330,7 @@ impl<M: Client> TcpClientDriver<M> {
                 Err(error) => {
                     let kind = match error.kind {
                         ConnectionCloseReason::AuthFailed => ClientRequestErrorKind::Authentication,
+                        ConnectionCloseReason::NoToken => ClientRequestErrorKind::NoToken,
                         ConnectionCloseReason::OtherCluster => ClientRequestErrorKind::OtherCluster,
                         ConnectionCloseReason::Refused => ClientRequestErrorKind::ConnectionRefused,
                         _ => ClientRequestErrorKind::Connection,
@@ -397,12 +407,15 @@ impl<M: Client> TcpClientDriver<M> {
 
     fn expire_requests(&mut self) {
         let now = Instant::now();
+        let now_ms = self.now_ms();
         let mut expired = Vec::new();
         for deadline in self.deadlines.values_mut().filter(|deadline| deadline.at <= now) {
-            let last_activity_ms = self
-                .connections
-                .get(&deadline.destination)
-                .map_or(0, |connection| connection.activity.last_activity_ms());
+            let last_activity_ms = match self.connections.get(&deadline.destination) {
+                // The source of tokens has a timeout of its own.
+                Some(connection) if connection.activity.awaits_token() => now_ms,
+                Some(connection) => connection.activity.last_activity_ms(),
+                None => 0,
+            };
             deadline.at = self.started_at + Duration::from_millis(last_activity_ms) + deadline.timeout;
             if deadline.at <= now {
                 expired.push(deadline.destination.clone());

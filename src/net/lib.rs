@@ -16,6 +16,7 @@ mod compat;
 pub mod config;
 mod connection;
 pub mod connection_check;
+mod current_broker;
 mod denial;
 mod driver;
 pub mod http;

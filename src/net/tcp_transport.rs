@@ -19,7 +19,7 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
@@ -40,10 +40,20 @@ const BOOTSTRAP_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The timeout of a response that the command can do without, in milliseconds, and how long it is repeated.
 const BEST_EFFORT_TIMEOUT_MS: u64 = 4_000;
 const BEST_EFFORT_RETRY_TIME: Duration = Duration::from_millis(1_000);
+/// The timeout of a request that goes to several brokers, in milliseconds.
+const BROADCAST_TIMEOUT_MS: u64 = 2_000;
 /// The least time for a single request.
 const RETRY_TIME_MIN: Duration = Duration::from_secs(3);
 /// Why a transport without the permission to change the cluster does not change a user.
 const READ_ONLY_SCRAM_ERROR: &str = "read-only: AlterUserScramCredentials is not sent";
+
+/// A request for several brokers, which is sent once to each.
+#[derive(Default)]
+struct Broadcast {
+    unsent: Vec<(BrokerId, Request)>,
+    in_flight: BTreeMap<u64, BrokerId>,
+    responses: Vec<(BrokerId, Response)>,
+}
 
 /// One request at a time, as a state machine for the driver.
 #[derive(Default)]
@@ -59,6 +69,16 @@ struct SequentialRequestClient {
     addresses: Vec<(BrokerId, String, u16)>,
     known_brokers: BTreeSet<BrokerId>,
     controller: Option<BrokerId>,
+    broadcast: Broadcast,
+}
+
+impl SequentialRequestClient {
+    /// Notes the addresses in a Metadata response.
+    fn learn_brokers(&mut self, response: &Response) {
+        let found = ClientMetadataCache::default().update(response);
+        self.known_brokers.extend(found.iter().map(|(broker, ..)| *broker));
+        self.addresses.extend(found);
+    }
 }
 
 impl Client for SequentialRequestClient {
@@ -67,6 +87,18 @@ impl Client for SequentialRequestClient {
             addresses: std::mem::take(&mut self.addresses),
             ..ClientStateMachineOutput::default()
         };
+        for (broker, request) in self.broadcast.unsent.drain(..) {
+            self.request_id += 1;
+            self.broadcast.in_flight.insert(self.request_id, broker);
+            output.requests.push(OutgoingClientRequest {
+                id: self.request_id,
+                to: DestinationBroker::Broker(broker),
+                request,
+                timeout_ms: BROADCAST_TIMEOUT_MS,
+                expects_response: true,
+            });
+        }
+
         let Some((to, request)) = self.pending.as_ref().filter(|_| !self.is_in_flight) else { return output };
         if now_ms < self.not_before_ms {
             output.wake_at_ms = Some(self.not_before_ms);
@@ -86,19 +118,26 @@ impl Client for SequentialRequestClient {
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
+        if let Some(broker) = self.broadcast.in_flight.remove(&call) {
+            if let ClientRequestResult::Response(response) = result {
+                // The brokers may know one that the first has not listed.
+                self.learn_brokers(&response);
+                self.broadcast.responses.push((broker, *response));
+            }
+            return;
+        }
         if call != self.request_id {
             return;
         }
+
         self.is_in_flight = false;
         match result {
             ClientRequestResult::Response(response) => {
-                let found = ClientMetadataCache::default().update(&response);
-                self.known_brokers.extend(found.iter().map(|(broker, ..)| *broker));
+                self.learn_brokers(&response);
                 if let Response::Metadata(metadata) = &*response {
                     self.controller =
                         Some(BrokerId(metadata.controller_id.0)).filter(|id| self.known_brokers.contains(id));
                 }
-                self.addresses.extend(found);
                 self.pending = None;
                 self.outcome = Some(Ok(*response));
             }
@@ -180,7 +219,7 @@ impl TcpTransport {
         })
     }
 
-    /// The same, with or without the permission to change the cluster.
+    /// The same, with or without the permission to change users and to remove leftovers.
     pub fn with_changes_allowed(self, may_change: bool) -> TcpTransport {
         TcpTransport { may_change, ..self }
     }
@@ -358,6 +397,24 @@ impl Transport for TcpTransport {
     fn send_best_effort(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         let to = self.resolve_target(to, request.api())?;
         self.request_with_time_limits(to, request, BEST_EFFORT_RETRY_TIME, BEST_EFFORT_TIMEOUT_MS)
+    }
+
+    fn send_to_each(&mut self, brokers: &[BrokerId], request: &Request) -> Vec<(BrokerId, Response)> {
+        let driver = &mut self.driver;
+        driver.client.broadcast.unsent = brokers.iter().map(|broker| (*broker, request.clone())).collect();
+
+        // A broker that is down is no reason to leave the one that answers requests for any broker.
+        let rotation = driver.rotation.clone();
+        self.runtime.block_on(async {
+            while !driver.client.broadcast.unsent.is_empty() || !driver.client.broadcast.in_flight.is_empty() {
+                driver.step(Duration::from_millis(BROADCAST_TIMEOUT_MS)).await;
+            }
+        });
+        driver.rotation = rotation;
+
+        let mut responses = std::mem::take(&mut driver.client.broadcast.responses);
+        responses.sort_by_key(|(broker, _)| *broker);
+        responses
     }
 
     fn wait_before_retry(&mut self, pause: Duration) -> bool {

@@ -71,7 +71,7 @@ impl WorkloadLauncher for &WorkloadTasks {
             if produce.escapes { Vec::new() } else { vec![KeyOrValue::Key, KeyOrValue::Value] },
             move |error| drop(error_sender.send(Some(error.to_owned()))),
         );
-        let task = self.runtime.spawn(async move {
+        let task = self.spawn_one_shot(async move {
             // The caller may have given up.
             let _ = done.send(written.await);
         });
@@ -133,7 +133,7 @@ impl WorkloadLauncher for &WorkloadTasks {
             consume.clone(),
             self.shared.schemas(),
         );
-        self.runtime.spawn(async move {
+        self.spawn_one_shot(async move {
             let _ = done.send(read.await);
         });
         // The reader has its own timeout, counted from the last record.

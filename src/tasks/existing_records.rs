@@ -41,6 +41,7 @@ pub(super) async fn read_existing_records(
         max_wait_ms: FETCH_MAX_WAIT_MS,
         ..ConsumerOptions::default()
     };
+    let config = config.with_current_broker_first(&request.topic).await;
     let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(&request.topic), options), config);
     let mut records = Vec::new();
     let mut last_received = Instant::now();

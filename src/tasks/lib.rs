@@ -90,6 +90,8 @@ pub struct WorkloadTasks {
     tails: Mutex<BTreeMap<TailId, TailReader>>,
     /// Moves of partitions that continue after their command.
     reassigners: Mutex<Vec<ReassignerTask>>,
+    /// The producers and consumers that a command waits for.
+    one_shots: Mutex<Vec<AbortHandle>>,
     last_id: Mutex<u64>,
     /// Distinguishes loads from those of earlier runs, whose records may still exist.
     run_id: u64,
@@ -134,6 +136,7 @@ impl WorkloadTasks {
             loads: Mutex::default(),
             tails: Mutex::default(),
             reassigners: Mutex::default(),
+            one_shots: Mutex::default(),
             last_id: Mutex::default(),
             run_id: wall_ms().unsigned_abs() << 12,
         }
@@ -224,6 +227,21 @@ impl WorkloadTasks {
     /// Whether throttles were removed that an earlier move had left; true only once.
     pub fn take_throttles_cleared(&self) -> bool {
         lock_ignoring_poison(&self.reassigners).iter().any(ReassignerTask::take_throttles_cleared)
+    }
+
+    /// Runs a producer or consumer that a command waits for.
+    fn spawn_one_shot(&self, client: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
+        let task = self.runtime.spawn(client).abort_handle();
+
+        let mut one_shots = lock_ignoring_poison(&self.one_shots);
+        one_shots.retain(|task| !task.is_finished());
+        one_shots.push(task.clone());
+        task
+    }
+
+    /// Ends the producers and consumers that commands wait for. Those commands fail.
+    pub fn abort_one_shots(&self) {
+        lock_ignoring_poison(&self.one_shots).drain(..).for_each(|task| task.abort());
     }
 
     /// Ends everything at once.

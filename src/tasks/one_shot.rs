@@ -77,6 +77,7 @@ pub(super) async fn consume_until_done(
         rack: consume.rack.clone(),
         ..ConsumerOptions::default()
     };
+    let config = config.with_current_broker_first(&consume.topic).await;
     let filter_schemas = schemas.as_ref().filter(|_| consume.condition.is_some());
     let reader = AnyConsumer::new(&consume, options, new_member_id);
     let mut driver =

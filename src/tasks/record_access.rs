@@ -137,6 +137,7 @@ async fn consume(
         metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
         ..ConsumerOptions::default()
     };
+    let config = config.with_current_broker_first(topic).await;
     let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
     let started_at = Instant::now();
     let mut matching = Vec::new();

@@ -29,7 +29,11 @@ const PAGE_CELLS: u16 = 76;
 
 fn access_mode_label(view: &ClusterView) -> Option<(&'static str, ColorRole)> {
     let attached = view.host.attached.as_ref()?;
-    Some(if attached.may_change { ("OPERATOR", ColorRole::Dead) } else { ("READ-ONLY", ColorRole::Focus) })
+    Some(match (attached.may_change, attached.is_limited_to_lesson) {
+        (false, _) => ("READ-ONLY", ColorRole::Focus),
+        (true, true) => ("LESSON", ColorRole::Dead),
+        (true, false) => ("OPERATOR", ColorRole::Dead),
+    })
 }
 
 /// ` INSECURE `, if the cluster's certificates are not checked.
@@ -82,6 +86,7 @@ fn screen_data_kinds(screen: Screen) -> &'static [AttachedClusterDataKind] {
     match screen {
         Screen::Cluster => &[
             AttachedClusterDataKind::Topics,
+            AttachedClusterDataKind::Replicas,
             AttachedClusterDataKind::Offsets,
             AttachedClusterDataKind::FollowerOffsets,
             AttachedClusterDataKind::Quorum,
@@ -89,6 +94,7 @@ fn screen_data_kinds(screen: Screen) -> &'static [AttachedClusterDataKind] {
             AttachedClusterDataKind::Reassignments,
         ],
         Screen::Partition => &[
+            AttachedClusterDataKind::Replicas,
             AttachedClusterDataKind::Offsets,
             AttachedClusterDataKind::FollowerOffsets,
             AttachedClusterDataKind::Producers,
@@ -127,9 +133,37 @@ fn missing_data(attached: &AttachedClusterStatus, screen: Screen) -> Vec<&Unavai
     all
 }
 
-/// The row with the missing data.
-pub(crate) fn draw_missing_data_row(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout, y: u16) {
+/// Whether [`draw_status_row`] has anything to draw.
+pub(crate) fn has_status_row(attached: &AttachedClusterStatus) -> bool {
+    attached.restart_progress.is_some() || !attached.missing.is_empty()
+}
+
+/// The row with the progress of a restart, or else with the missing data.
+pub(crate) fn draw_status_row(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout, y: u16) {
     let Some(attached) = &view.host.attached else { return };
+    let Some(progress) = &attached.restart_progress else {
+        return draw_missing_data_row(pen, model, attached, frame, y);
+    };
+
+    let theme = pen.theme;
+    let mut pieces = vec![
+        styled(format!("{} restart waits: ", glyphs::STARTING), theme.fg(ColorRole::Lag)),
+        styled(format!("{progress}  "), theme.fg(ColorRole::Text)),
+    ];
+    pieces.extend(theme.styled_key_hint("u", " cancel"));
+
+    // It takes the place of the ledger.
+    pen.draw_repeated_glyph(frame.area.x, y, frame.area.width, " ", theme.fg(ColorRole::Text));
+    pen.draw_styled(frame.area.x + 1, y, frame.area.width.saturating_sub(2), &pieces);
+}
+
+fn draw_missing_data_row(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    attached: &AttachedClusterStatus,
+    frame: ScreenLayout,
+    y: u16,
+) {
     let missing = missing_data(attached, model.screen);
     let Some(first) = missing.first() else { return };
     let theme = pen.theme;

@@ -82,7 +82,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     }
     if let Some(y) = frame.ledger {
         ledger_row::draw(pen, Rect { y, height: 1, ..frame.area }, view);
-        attached::draw_missing_data_row(pen, model, view, frame, y);
+        attached::draw_status_row(pen, model, view, frame, y);
     }
 
     if attached::draw_no_data_page(pen, model, view, frame.body) {

@@ -169,7 +169,7 @@ impl Model {
         }
 
         let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn && !self.is_in_page;
-        let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.missing.is_empty());
+        let has_gaps = view.host.attached.as_ref().is_some_and(crate::attached::has_status_row);
         let has_row = (ledger_row::has_content(view) || has_gaps) && !is_lesson;
         let frame = if is_lesson { frame } else { frame.with_tabs_row() };
         Some(if has_row { frame.with_ledger_row() } else { frame })

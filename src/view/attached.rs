@@ -12,6 +12,8 @@ use kafkarium_protocol::ids::BrokerId;
 pub struct AttachedClusterStatus {
     /// Whether commands may change the cluster.
     pub may_change: bool,
+    /// Whether they may change only what a lesson has created, and inject faults.
+    pub is_limited_to_lesson: bool,
     /// Whether its entry in `clusters.toml` forbids changes.
     pub is_locked: bool,
     /// Whether its certificates are not checked: another server could pose as the cluster.
@@ -27,10 +29,14 @@ pub struct AttachedClusterStatus {
     pub missing: Vec<UnavailableClusterData>,
     /// Brokers that have not answered since the first request to them: the start of the outage is unknown.
     pub silent_from_start: Vec<BrokerId>,
+    /// No broker that answers gets a response from a controller. That alone does not show that there is none.
+    pub is_controller_silent: bool,
     /// A request for data in view has no response yet.
     pub is_loading: bool,
     /// Whether its node command can cut links.
     pub cuts_links: bool,
+    /// What a rolling restart waits for: `broker 1 is missing from 12 ISRs, with a lag of 4,200`.
+    pub restart_progress: Option<String>,
     /// The first fault, while it waits for the user to confirm the cluster's name.
     pub fault_prompt: Option<FaultPrompt>,
 }
@@ -59,6 +65,8 @@ pub struct UnavailableClusterData {
 pub enum AttachedClusterDataKind {
     /// The topics themselves.
     Topics,
+    /// The replicas and the ISR of partitions, of which only the leader is shown.
+    Replicas,
     /// High watermarks and log ends.
     Offsets,
     /// The log end offset of each follower.
@@ -82,6 +90,7 @@ impl AttachedClusterDataKind {
     pub fn label(self) -> &'static str {
         match self {
             AttachedClusterDataKind::Topics => "topics",
+            AttachedClusterDataKind::Replicas => "replicas",
             AttachedClusterDataKind::Offsets => "offsets",
             AttachedClusterDataKind::FollowerOffsets => "the followers' log ends",
             AttachedClusterDataKind::Sizes => "sizes of logs and disks",

@@ -84,6 +84,8 @@ pub enum BrokerState {
         /// The error of the last attempt: `connection refused`.
         reason: String,
     },
+    /// Seen from outside: a dedicated controller while there is no active one, which alone reports the others.
+    Unknown,
 }
 
 impl BrokerCard {
@@ -110,6 +112,7 @@ impl BrokerState {
             BrokerState::Fenced => "Fenced",
             BrokerState::Crashed { .. } => "Crashed",
             BrokerState::Silent { .. } => "Silent",
+            BrokerState::Unknown => "Unknown",
         };
         name.to_owned()
     }
@@ -120,6 +123,7 @@ impl BrokerState {
             BrokerState::Crashed { message } => format!("crashed: {message}"),
             BrokerState::PowerLost => "without power".to_owned(),
             BrokerState::Silent { reason } => BrokerState::describe_silence(reason),
+            BrokerState::Unknown => "unknown, because no controller reports it".to_owned(),
             other => other.name().to_lowercase(),
         }
     }

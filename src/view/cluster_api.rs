@@ -160,6 +160,8 @@ pub struct ClusterReport {
     pub at_ms: u64,
     /// The active controller; `None` if there is none or it is not known.
     pub controller: Option<i32>,
+    /// Whether it is known that there is no active controller.
+    pub lacks_controller: bool,
     /// All brokers, by id.
     pub brokers: Vec<BrokerReport>,
     /// The partitions, by name.

@@ -33,6 +33,8 @@ pub struct Lesson {
     pub dedicated_controllers: u8,
     /// Settings of its brokers that differ from Kafka's defaults, by Kafka's names.
     pub settings: Vec<KeyValueArg>,
+    /// The highest value that each of these settings may have on the brokers of an attached cluster. The values are numbers.
+    pub setting_limits: Vec<KeyValueArg>,
     /// The names of racks, as for `--racks`; empty if its brokers have none.
     pub racks: String,
     /// The preset of its timeouts.

@@ -64,6 +64,8 @@ pub enum QuorumReachability {
     Suspended,
     /// Its process is gone.
     Down,
+    /// Nothing reports whether it runs.
+    Unknown,
 }
 
 /// The state of one broker in the quorum.

@@ -342,7 +342,12 @@ fn all_interfaces_report_the_same_state() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start_live_cluster(folder.path(), ClusterOptions { brokers: 4, ..ClusterOptions::default() });
     let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
-    let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, may_change: false };
+    let options = AttachOptions {
+        config,
+        name: "lab".to_owned(),
+        requests_per_s: 1_000,
+        permission: kafkarium_attached::ChangePermission::ReadOnly,
+    };
     let outside = AttachedCluster::start_observing(options).expect("threads");
     let world = SimConsoleBackend::open(InteractiveSim::new(SimRun::interactive(1, 4), 1)).expect("a thread");
     let mut targets = [

@@ -1,7 +1,7 @@
 //! Attaches to a cluster of this process as to a remote one.
 
 use super::eventually;
-use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster};
+use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster, ChangePermission};
 use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
 use kafkarium_live::LiveCluster;
 use kafkarium_net::config::ConnectionConfig;
@@ -15,9 +15,13 @@ pub fn execute_ok(cluster: &LiveCluster, line: &str) -> String {
 }
 
 pub fn attach(cluster: &LiveCluster, may_change: bool) -> AttachedCluster {
+    attach_with(cluster, if may_change { ChangePermission::Operator } else { ChangePermission::ReadOnly })
+}
+
+pub fn attach_with(cluster: &LiveCluster, permission: ChangePermission) -> AttachedCluster {
     let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
     // More than a real budget, so that the test does not wait.
-    let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, may_change };
+    let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, permission };
     AttachedCluster::start_observing(options).expect("threads")
 }
 

@@ -6,9 +6,7 @@
 
 use super::super::{AdminError, Transport, check_error, send_request, topics};
 use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_display_names};
-use super::{
-    OffsetsByPartition, PLACEHOLDER, fetch_committed, fetch_topic_metadata, find_coordinator, share_groups, to_group_id,
-};
+use super::{OffsetsByPartition, PLACEHOLDER, fetch_committed, find_coordinator, share_groups, to_group_id};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, consumer_group_describe_response as newer,
     describe_groups_response as classic,
@@ -235,7 +233,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
     let topics: BTreeSet<&String> = offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
     for topic in topics {
         // The end of a deleted topic is unknown: the rest is still useful.
-        let Ok(found) = fetch_topic_metadata(topic, transport) else { continue };
+        let Ok(found) = topics::fetch_current_topic(topic, transport) else { continue };
         ends.extend(
             topics::list_offsets(&found, topics::LATEST, transport)
                 .into_iter()

@@ -1,33 +1,25 @@
-//! `group list`, `reset` and `delete`; `describe` is in `describe`.
-//!
-//! Invariants: `reset` shows the present and the new offset of each partition, and changes them only with `--execute`. It refuses a group with
-//! members, because their next commit would overwrite the offsets.
+//! `group list` and `delete`, and the requests that the other commands about groups share.
 //!
 //! Not here: membership in a group.
 
 mod describe;
 mod description;
 pub mod offsets;
+mod reset;
 mod share_groups;
 pub mod topic_lock;
 
 use super::{
-    AdminError, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, str_bytes, topics,
-    with_retries,
+    AdminError, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, str_bytes, with_retries,
 };
-use crate::last_records;
-use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::{
     DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafkarium_base::format::{format_counted_noun, format_table};
-use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::DestinationBroker;
-use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{GroupCommand, Reply};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -46,8 +38,8 @@ pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = match command {
         GroupCommand::List => with_retries(transport, list),
         GroupCommand::Describe { name } => with_retries(transport, |transport| describe::describe(name, transport)),
-        GroupCommand::Reset { name, topic, to, execute } => {
-            with_retries(transport, |transport| reset_topic_offsets(name, topic, *to, *execute, transport))
+        GroupCommand::Reset { name, topic, partition, to, execute } => {
+            reset::reset_topic(name, topic, *partition, *to, *execute, transport)
         }
         GroupCommand::Delete { name } => with_retries(transport, |transport| delete(name, transport)),
     };
@@ -142,7 +134,7 @@ pub fn with_members_and_lag(list: Reply, transport: &mut dyn Transport) -> Reply
     )
 }
 
-fn find_coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
+pub(crate) fn find_coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
     let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![str_bytes(group)]);
     let response = send_request!(transport, DestinationBroker::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
@@ -154,7 +146,7 @@ fn to_group_id(group: &str) -> GroupId {
     GroupId(str_bytes(group))
 }
 
-fn fetch_committed(
+pub(crate) fn fetch_committed(
     group: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
@@ -175,139 +167,6 @@ fn fetch_committed(
         }
     }
     Ok(offsets)
-}
-
-fn fetch_topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
-    let topic = fetch_metadata(Some(name), transport)?.topics.into_iter().next();
-    let topic = topic.ok_or_else(|| {
-        AdminError::from_code_and_reason(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}"))
-    })?;
-    check_error(name, topic.error_code, None).map(|()| topic)
-}
-
-fn reset_topic_offsets(
-    name: &str,
-    topic: &str,
-    to: ConsumeStartPosition,
-    execute: bool,
-    transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
-    let coordinator = find_coordinator(name, transport)?;
-    let is_share = require_no_members(name, coordinator, transport)?;
-    let before = fetch_group_offsets(name, is_share, coordinator, transport)?;
-    let found = fetch_topic_metadata(topic, transport)?;
-    let after = resolve_reset_offsets(&found, to, transport)?;
-    if after.len() < found.partitions.len() {
-        return Err(AdminError::new_retriable(format!("not every partition of {topic} has a leader")));
-    }
-    let after = after.into_iter().map(|(part, offset)| ((topic.to_owned(), part), offset)).collect();
-    if execute {
-        alter_group_offsets(name, is_share, &after, coordinator, transport)?;
-    }
-    Ok(offset_reset_reply(name, &before, &after, execute))
-}
-
-/// The committed offsets of a group, or the start offsets of a share group.
-fn fetch_group_offsets(
-    name: &str,
-    is_share: bool,
-    coordinator: BrokerId,
-    transport: &mut dyn Transport,
-) -> Result<OffsetsByPartition, AdminError> {
-    match is_share {
-        true => share_groups::fetch_start_offsets(name, coordinator, transport),
-        false => fetch_committed(name, coordinator, transport),
-    }
-}
-
-/// Changes what [`fetch_group_offsets`] returns.
-fn alter_group_offsets(
-    name: &str,
-    is_share: bool,
-    offsets: &OffsetsByPartition,
-    coordinator: BrokerId,
-    transport: &mut dyn Transport,
-) -> Result<(), AdminError> {
-    match is_share {
-        true => share_groups::alter_start_offsets(name, offsets, coordinator, transport),
-        false => commit_offsets(name, offsets, coordinator, transport),
-    }
-}
-
-/// Refuses a group with members, whose commits would overwrite a reset. Returns whether it is a share group.
-fn require_no_members(name: &str, coordinator: BrokerId, transport: &mut dyn Transport) -> Result<bool, AdminError> {
-    match describe::describe_group(name, coordinator, transport) {
-        Ok(group) if !group.members.is_empty() => {
-            let members = format_counted_noun(group.members.len(), "member");
-            Err(AdminError::new(format!(
-                "{name} has {members}: stop its consumers first, or they overwrite the new offsets"
-            )))
-        }
-        Ok(group) => Ok(group.protocol_type == SHARE_GROUP_TYPE),
-        // A group that does not exist yet can get start offsets.
-        Err(error) if !error.is_retriable => Ok(false),
-        Err(error) => Err(error),
-    }
-}
-
-/// The offsets of a group before and after a reset.
-fn offset_reset_reply(name: &str, before: &OffsetsByPartition, after: &OffsetsByPartition, execute: bool) -> Reply {
-    let render = |offset: Option<&i64>| offset.map_or_else(|| PLACEHOLDER.to_owned(), ToString::to_string);
-    let row = |(at, offset): (&(String, i32), &i64)| {
-        vec![format!("{}-{}", at.0, at.1), render(before.get(at)), offset.to_string()]
-    };
-    let rows: Vec<Vec<String>> = after.iter().map(row).collect();
-    let last = if execute { "Committed." } else { "Nothing has changed: --execute does it." };
-    let text = format!("{}\n{last}", format_table(&["PARTITION", "BEFORE", "AFTER"], &rows));
-    let partition = |(at, offset): (&(String, i32), &i64)| json!({"topic": at.0, "partition": at.1, "before": before.get(at), "after": offset});
-    let partitions: Vec<Value> = after.iter().map(partition).collect();
-    Reply::success_with_data(text, json!({"group": name, "executed": execute, "partitions": partitions}))
-}
-
-/// The new offset of each partition, within its log.
-fn resolve_reset_offsets(
-    topic: &MetadataResponseTopic,
-    to: ConsumeStartPosition,
-    transport: &mut dyn Transport,
-) -> Result<BTreeMap<i32, i64>, AdminError> {
-    let (starts, ends) = topics::fetch_offset_ranges(topic, transport);
-    let mut last_starts = BTreeMap::new();
-    for part in &topic.partitions {
-        let number = part.partition_index;
-        let name = topic.name.as_ref().map_or("", |name| name.as_str());
-        if let (ConsumeStartPosition::Last(count), Some(start), Some(end)) =
-            (to, starts.get(&number), ends.get(&number))
-        {
-            let source = (&TopicPartition::new(name, number), BrokerId(part.leader_id.0));
-            last_starts.insert(number, last_records::find_start_offset(source, *start..*end, count, transport)?);
-        }
-    }
-    let timestamp_ms = match to {
-        ConsumeStartPosition::Timestamp(at_ms) => Some(at_ms),
-        ConsumeStartPosition::Ago(ago) => transport
-            .wall_ms()
-            .map(|now_ms| now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0)),
-        _ => None,
-    };
-    let at_timestamp = timestamp_ms.map(|at_ms| topics::list_offsets(topic, at_ms, transport)).unwrap_or_default();
-    let target = |(part, end): (i32, i64)| {
-        let start = starts.get(&part).copied()?;
-        let wanted = match to {
-            ConsumeStartPosition::Earliest => start,
-            ConsumeStartPosition::Latest => end,
-            ConsumeStartPosition::Offset(offset) => offset,
-            ConsumeStartPosition::Last(_) => *last_starts.get(&part)?,
-            ConsumeStartPosition::Ago(_) | ConsumeStartPosition::Timestamp(_) => {
-                match at_timestamp.get(&part).copied()? {
-                    // No record is that late.
-                    ..0 => end,
-                    offset => offset,
-                }
-            }
-        };
-        Some((part, wanted.clamp(start, end)))
-    };
-    Ok(ends.into_iter().filter_map(target).collect())
 }
 
 fn commit_offsets(

@@ -2,20 +2,18 @@
 //!
 //! Not here: the source of the new offsets (a file, a copy of the cluster).
 
-use super::super::{AdminError, Transport, check_error, format_counted_noun, send_request, topics, with_retries};
+pub use super::reset::{reset_all_topics, reset_to_offsets};
+
+use super::super::{AdminError, Transport, check_error, send_request, with_retries};
 use super::topic_lock::MemberIdAndGeneration;
-use super::{
-    OffsetsByPartition, alter_group_offsets, commit_with_metadata, fetch_committed, fetch_group_offsets,
-    find_coordinator, offset_reset_reply, require_no_members, resolve_reset_offsets, to_group_id,
-};
+use super::{OffsetsByPartition, commit_with_metadata, fetch_committed, find_coordinator, to_group_id};
 use kafka_protocol::messages::OffsetFetchRequest;
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_command::Reply;
-use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_protocol::error::ErrorCode;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 fn key_by_topic_partition(offsets: OffsetsByPartition) -> BTreeMap<TopicPartition, i64> {
     offsets.into_iter().map(|((topic, part), offset)| (TopicPartition::new(&topic, part), offset)).collect()
@@ -127,81 +125,4 @@ pub fn commit_as_member(
         commit_with_metadata(group, offsets, Some(&membership()), coordinator, transport)
     });
     result.map_err(|error| error.into_message(transport))
-}
-
-/// Shows the new offsets of a group without members in every topic with committed offsets, and commits them if `execute` is set.
-pub fn reset_all_topics(group: &str, to: ConsumeStartPosition, execute: bool, transport: &mut dyn Transport) -> Reply {
-    with_retries(transport, |transport| try_reset_all_topics(group, to, execute, transport))
-        .unwrap_or_else(|error| error.into_reply(transport))
-}
-
-fn try_reset_all_topics(
-    group: &str,
-    to: ConsumeStartPosition,
-    execute: bool,
-    transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
-    let coordinator = find_coordinator(group, transport)?;
-    let is_share = require_no_members(group, coordinator, transport)?;
-    let before = fetch_group_offsets(group, is_share, coordinator, transport)?;
-    let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
-    if names.is_empty() {
-        return Err(AdminError::new(format!("{group} has committed no offsets: name a topic")));
-    }
-    let mut after = OffsetsByPartition::new();
-    for name in names {
-        let topic = topics::fetch_topic_metadata(name, transport)?;
-        let offsets = resolve_reset_offsets(&topic, to, transport)?;
-        if offsets.len() < topic.partitions.len() {
-            return Err(AdminError::new_retriable(format!("not every partition of {name} has a leader")));
-        }
-        after.extend(offsets.into_iter().map(|(part, offset)| ((name.to_owned(), part), offset)));
-    }
-    if execute {
-        alter_group_offsets(group, is_share, &after, coordinator, transport)?;
-    }
-    Ok(offset_reset_reply(group, &before, &after, execute))
-}
-
-/// Shows the new offsets of a group without members, and commits them if `execute` is set. An offset outside a partition's log is replaced by the
-/// nearer end.
-pub fn reset_to_offsets(
-    group: &str,
-    offsets: &BTreeMap<TopicPartition, i64>,
-    execute: bool,
-    transport: &mut dyn Transport,
-) -> Reply {
-    with_retries(transport, |transport| try_reset_to_offsets(group, offsets, execute, transport))
-        .unwrap_or_else(|error| error.into_reply(transport))
-}
-
-fn try_reset_to_offsets(
-    group: &str,
-    offsets: &BTreeMap<TopicPartition, i64>,
-    execute: bool,
-    transport: &mut dyn Transport,
-) -> Result<Reply, AdminError> {
-    let coordinator = find_coordinator(group, transport)?;
-    let is_share = require_no_members(group, coordinator, transport)?;
-    let before = fetch_group_offsets(group, is_share, coordinator, transport)?;
-    let names: BTreeSet<&str> = offsets.keys().map(|at| at.topic.as_str()).collect();
-    let mut after = OffsetsByPartition::new();
-    for name in names {
-        let topic = topics::fetch_topic_metadata(name, transport)?;
-        let (starts, ends) = topics::fetch_offset_ranges(&topic, transport);
-        for (at, offset) in offsets.iter().filter(|(at, _)| at.topic == name) {
-            if !topic.partitions.iter().any(|part| part.partition_index == at.partition) {
-                let has = format_counted_noun(topic.partitions.len(), "partition");
-                return Err(AdminError::new(format!("{name} has {has}: there is no {}", at.partition)));
-            }
-            let (Some(start), Some(end)) = (starts.get(&at.partition), ends.get(&at.partition)) else {
-                return Err(AdminError::new_retriable(format!("{at} has no leader that answers")));
-            };
-            after.insert((name.to_owned(), at.partition), *offset.clamp(start, end));
-        }
-    }
-    if execute {
-        alter_group_offsets(group, is_share, &after, coordinator, transport)?;
-    }
-    Ok(offset_reset_reply(group, &before, &after, execute))
 }

@@ -5,7 +5,7 @@
 
 use super::super::{AdminError, Transport, check_error, send_request, topics};
 use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_display_names};
-use super::{OffsetsByPartition, PLACEHOLDER, fetch_topic_metadata, to_group_id};
+use super::{OffsetsByPartition, PLACEHOLDER, to_group_id};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
@@ -145,7 +145,7 @@ pub(super) fn describe(
     let mut ends = OffsetsByPartition::new();
     for topic in keys.iter().map(|(topic, _)| topic).collect::<BTreeSet<&String>>() {
         // The end of a deleted topic is unknown.
-        let Ok(found) = fetch_topic_metadata(topic, transport) else { continue };
+        let Ok(found) = topics::fetch_current_topic(topic, transport) else { continue };
         let latest = topics::list_offsets(&found, topics::LATEST, transport);
         ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
     }

@@ -174,7 +174,7 @@ fn remove_stale_throttles(transport: &mut dyn Transport) -> Option<&'static str>
     let is_quiet = |transport: &mut dyn Transport| {
         partitions::fetch_moving_partitions(transport).is_ok_and(|moving| moving.is_empty())
     };
-    if !is_quiet(transport) {
+    if !transport.allows_cleanup() || !is_quiet(transport) {
         return None;
     }
     // Without the right to read settings we have set none.
@@ -254,7 +254,7 @@ fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<Start
         [] => Reply::success_with_data("no reassignment in progress", json!({"partitions": [], "to": Value::Null})),
         selected => partitions::start_or_cancel_moves(selected, None, transport)?,
     };
-    Ok((reply, Some(ReassignmentStateMachine::new_cleanup_only())))
+    Ok((reply, transport.allows_cleanup().then(ReassignmentStateMachine::new_cleanup_only)))
 }
 
 /// `drain`: removes leaders, and unless `only_leaders` replicas too, from brokers that keep running.

@@ -4,10 +4,12 @@
 //!
 //! Not here: the view (`observation`) and commands (`execute`).
 
+use super::changes::{Change, Resource};
 use super::execute::unsupported_reason;
 use super::faults::is_node_fault;
-use super::handle::{AttachedCluster, STALE_MS};
+use super::handle::AttachedCluster;
 use super::node_command::NodeCommand;
+use super::observer_state::STALE_MS;
 use kafkarium_command::{
     Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, RunCommandDuration,
     command_docs, complete, parse_line,
@@ -24,6 +26,9 @@ use std::time::Duration;
 
 /// The least time between two runs of the same query: each run reads its topics again.
 const SQL_MIN_INTERVAL: Duration = Duration::from_secs(5);
+
+/// So many of the worst groups are described on every screen.
+const WATCHED_GROUPS: usize = 20;
 
 /// The console's backend for an attached cluster.
 pub struct AttachedBackend {
@@ -90,9 +95,20 @@ impl ConsoleBackend for AttachedBackend {
         self.shown_age_s = self.view_age_seconds();
         let now_ms = self.cluster.inner.now_ms();
         let is_paused = request.at_ms.is_none() && self.paused_at_ms.is_some();
-        let effective = ViewRequest { at_ms: request.at_ms.or(self.paused_at_ms), ..request.clone() };
+
+        // The view decides what is polled, and the headline needs the groups on every screen.
+        let effective = ViewRequest {
+            at_ms: request.at_ms.or(self.paused_at_ms),
+            group_summaries: Some(request.group_summaries.unwrap_or(0).max(WATCHED_GROUPS)),
+            ..request.clone()
+        };
         let mut observed = self.cluster.inner.lock_state();
         let mut view = observed.build_view(&effective, now_ms);
+        match (request.group_summaries, &mut view.group_summaries) {
+            (Some(count), Some(summaries)) => summaries.rows.truncate(count),
+            (_, summaries) => *summaries = None,
+        }
+
         self.shown_prompt = observed.faults.prompt().map(|prompt| prompt.id);
         let last_response_ms = observed.coverage.last_response_ms.unwrap_or(0);
         drop(observed);
@@ -185,7 +201,9 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> SubmittedCommandId {
-        self.requests.produce(&self.cluster.inner.workload, draft, self.cluster.read_only_reason())
+        // The form offers only existing topics.
+        let refusal = self.cluster.refusal_of(&Change::Alter(Resource::topic(&draft.topic)));
+        self.requests.produce(&self.cluster.inner.workload, draft, refusal)
     }
 
     fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId {

@@ -1,10 +1,10 @@
 //! Executes commands on an attached cluster, with Kafka's own requests.
 //!
-//! Invariants: a command that changes the cluster is refused unless the user has allowed changes. A command that is
-//! impossible from outside, such as a fault, is refused with the reason.
+//! Invariants: every command passes through `consent`. One that is impossible from outside, such as a slow disk, is refused with the reason.
 //!
 //! Not here: the requests (`admin`).
 
+use super::changes::{Change, changes_of};
 use super::faults::{is_node_fault, node_fault_refusal};
 use super::handle::AttachedCluster;
 use super::node_command::NodeCommand;
@@ -85,31 +85,7 @@ pub fn unsupported_reason(command: &Command, node_command: Option<&NodeCommand>)
     })
 }
 
-/// Whether a command changes the cluster.
-fn is_mutating(command: &Command) -> bool {
-    match command {
-        Command::Wait { .. } | Command::Pause => false,
-        // A consumer in a group commits offsets.
-        Command::Consume(ConsumeCommand::Records(consume)) => consume.membership.group.is_some(),
-        Command::Consume(_) => true,
-        other => !other.is_query(),
-    }
-}
-
 impl AttachedCluster {
-    /// Why changes are not allowed; `None`: they are.
-    pub(super) fn read_only_reason(&self) -> Option<String> {
-        if self.runs_incident() {
-            return Some(CHANGE_REFUSAL.to_owned());
-        }
-        let options = &self.inner.options;
-        let reason = match self.inner.is_read_only {
-            true => "its entry in clusters.toml says so",
-            false => "`kafkarium attach --operate` may change it",
-        };
-        (!options.may_change).then(|| format!("{} is read-only here: {reason}", options.name))
-    }
-
     /// Why a command is refused here.
     pub(super) fn command_rejection_reason(&self, command: &Command) -> Option<String> {
         let node_command = self.node_command();
@@ -120,7 +96,7 @@ impl AttachedCluster {
             }
             Some(_) if self.runs_incident() => (!MEASUREMENTS.contains(command)).then(|| CHANGE_REFUSAL.to_owned()),
             Some(reason) => Some(format!("{} is not hosted by kafkarium: {reason}", self.inner.options.name)),
-            None => self.read_only_reason().filter(|_| is_mutating(command)),
+            None => changes_of(command).iter().find_map(|change| self.known_refusal(change)),
         }
     }
 
@@ -138,6 +114,11 @@ impl AttachedCluster {
     /// Whether the cluster has a topic.
     pub fn has_topic(&self, name: &str) -> bool {
         self.inner.lock_state().observer.metadata_image().topic_ids.contains_key(name)
+    }
+
+    /// The number of topics, including internal ones.
+    pub fn topic_count(&self) -> usize {
+        self.inner.lock_state().observer.metadata_image().topic_ids.len()
     }
 
     /// The number of known brokers.
@@ -198,8 +179,13 @@ impl AttachedCluster {
             Ok(command) => command,
             Err(reason) => return Reply::failed(reason),
         };
+        self.with_consent(&command, || self.execute_permitted(&command))
+    }
+
+    /// Executes a command whose brokers are resolved to ids, and whose changes are allowed.
+    pub(super) fn execute_permitted(&self, command: &Command) -> Reply {
         let mut clients = &self.inner.workload;
-        match &command {
+        match command {
             command if is_node_fault(command) => self.execute_node_fault(command),
             Command::Status { why: true } => self.status_with_diagnosis(None).1,
             Command::Status { why: false } | Command::Broker(_) => status::cluster_status(self).1,
@@ -248,7 +234,7 @@ impl AttachedCluster {
 
     /// Sets a user's SCRAM password.
     pub(super) fn set_scram_password(&self, new: &NewScramCredential) -> Reply {
-        match (self.read_only_reason(), self.open_transport()) {
+        match (self.refusal_of(&Change::Shared("the users")), self.open_transport()) {
             (Some(reason), _) => Reply::unavailable(reason),
             (None, Ok(mut transport)) => transport.set_scram_password(new, DEFAULT_ITERATIONS),
             (None, Err(error)) => Reply::failed(error.to_string()),
@@ -304,28 +290,6 @@ impl AttachedCluster {
 mod tests {
     use super::*;
     use kafkarium_command::parse_line;
-
-    #[test]
-    fn mutating_commands_are_distinguished_from_queries() {
-        let changes = |line: &str| is_mutating(&parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}")));
-        for line in
-            ["status", "topic list", "config describe topic a", "group describe a", "consume a", "quorum describe"]
-        {
-            assert!(!changes(line), "{line}");
-        }
-        for line in [
-            "topic create a",
-            "topic delete a",
-            "config alter topic a --set retention.ms=1",
-            "group delete a",
-            "consume a --group b",
-            "produce a --value x",
-            "elect preferred",
-            "drain 1",
-        ] {
-            assert!(changes(line), "{line}");
-        }
-    }
 
     #[test]
     fn commands_that_need_the_host_machine_are_unsupported() {

@@ -1,27 +1,30 @@
 //! The faults of an attached cluster: those of nodes and links, through the node command, and those of the program's own consumers.
 //!
-//! Invariants: the node command runs only after the user has confirmed the cluster's name. A fault is listed from the moment that
-//! its command starts, and stays listed if that command hangs, so nothing is left behind unnoticed.
+//! Invariants: the node command runs only after the user has confirmed the cluster's name, and injects no fault after the user has left.
+//! A fault is listed from the moment that its command starts, and stays listed if that command hangs or fails after it has had its effect.
 //!
-//! Not here: how the command is run (`node_command`), and how the user is asked (`tui`, `cli`).
+//! Not here: how the command is run (`node_command`), rolling restarts (`restart`), and how the user is asked (`tui`, `cli`).
 
-use super::handle::{AttachedCluster, AttachedObserverState};
+use super::consent::{CLOSED_REFUSAL, ChangePermission};
+use super::handle::AttachedCluster;
 use super::node_command::{NodeAction, NodeCommand, NodeCommandError};
+use super::node_faults::{NODE_STATE_TIMEOUT_MS, NodeFaults, NodeObservation, fault_of};
+use super::observer_state::AttachedObserverState;
+use super::restart::RollingRestart;
 use kafkarium_base::format::format_duration;
 use kafkarium_base::time::Instant;
-use kafkarium_command::values::join_ids;
 use kafkarium_command::{
     BrokerSelector, ClusterPredicate, Command, ConsumeCommand, LinkFaultCommand, Reply, parse_line,
 };
 use kafkarium_faults::{
-    BrokerExit, CLIENTS, Fault, FaultCategory, FaultEdit, FaultId, FaultSet, FaultTarget, Link, LinkFault,
-    LinkFaultTable, fault_edits,
+    CLIENTS, Fault, FaultCategory, FaultEdit, FaultId, FaultSet, FaultTarget, Link, LinkFault, LinkFaultTable,
+    fault_edits,
 };
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{BrokerState, FaultPrompt};
 use kafkarium_workload::commands::{WorkloadLauncher, execute_consume};
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How long the node command may take in the console. A JVM on a busy machine starts slowly.
@@ -29,9 +32,10 @@ const NODE_COMMAND_TIMEOUT: Duration = Duration::from_secs(180);
 /// The header shows a node command that has been running for this long, in milliseconds.
 const SLOW_COMMAND_MS: u64 = 2_000;
 /// How long the cluster may take to show that a node is down, or is back.
-const NODE_STATE_TIMEOUT: Duration = Duration::from_secs(90);
-/// How long `restart` waits until a broker is back in its ISRs.
-const ISR_TIMEOUT: Duration = Duration::from_secs(30);
+const NODE_STATE_TIMEOUT: Duration = Duration::from_millis(NODE_STATE_TIMEOUT_MS);
+/// After a failed command, a node has to keep answering for this long to count as unharmed, in milliseconds. A suspended broker and a
+/// dedicated controller are noticed only after timeouts of several seconds.
+const FAILED_COMMAND_GRACE_MS: u64 = 10_000;
 /// How long a fault waits for the user's confirmation.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(600);
 /// How many commands `undo` can revert.
@@ -46,6 +50,13 @@ enum Confirmation {
     Given,
 }
 
+/// A call of the node command that is listed as running.
+struct NodeCommandCall {
+    command: NodeCommand,
+    action: NodeAction,
+    has_terminal: bool,
+}
+
 /// The faults that this program has injected, and the means to inject them.
 #[derive(Default)]
 pub(super) struct InjectedFaults {
@@ -54,11 +65,16 @@ pub(super) struct InjectedFaults {
     has_terminal: bool,
     confirmation: Confirmation,
     prompt_count: u64,
-    /// The user has left, so that only commands that end faults may run.
-    is_closed: bool,
     active: FaultSet,
-    /// The nodes that were stopped, killed or suspended.
-    down: BTreeMap<BrokerId, Fault>,
+    pub(super) nodes: NodeFaults,
+    /// The links whose `cut` has failed. No client can see whether they are cut all the same.
+    unconfirmed_links: BTreeSet<Link>,
+    /// The rolling restart that is running.
+    pub(super) restart: Option<RollingRestart>,
+    /// The node that a rolling restart had stopped, and not started again, when the user left.
+    pub(super) interrupted_restart: Option<BrokerId>,
+    /// The node command has been called at least once.
+    has_run: bool,
     /// The node commands that are running, each with its start in milliseconds.
     running: BTreeMap<BrokerId, (NodeAction, u64)>,
     /// The commands that revert the last ones, the newest last.
@@ -71,14 +87,24 @@ impl InjectedFaults {
         if let Confirmation::Asking(prompt) = &self.confirmation { Some(prompt) } else { None }
     }
 
-    /// The state of each node that the node command has taken down, for the time in which it does not answer.
-    pub(super) fn known_states(&self) -> BTreeMap<BrokerId, BrokerState> {
-        let state = |fault: &Fault| match fault {
-            Fault::Suspended(_) => BrokerState::Suspended,
-            Fault::Down(_, BrokerExit::Stopped) => BrokerState::Stopped,
-            _ => BrokerState::Killed,
-        };
-        self.down.iter().map(|(id, fault)| (*id, state(fault))).collect()
+    /// Lets the fault that waits for its confirmation fail.
+    pub(super) fn withdraw_prompt(&mut self) {
+        if self.prompt().is_some() {
+            self.confirmation = Confirmation::NotAsked;
+        }
+    }
+
+    /// The state of each node that the node command has acted on, for the time in which it does not answer.
+    fn known_states(&self, now_ms: u64) -> BTreeMap<BrokerId, BrokerState> {
+        let mut states = self.nodes.known_states();
+
+        // Some commands return only when the node is ready. One that fails at once has started nothing.
+        for (node, (action, since_ms)) in &self.running {
+            if matches!(action, NodeAction::Start(_)) && now_ms >= since_ms + SLOW_COMMAND_MS {
+                states.insert(*node, BrokerState::Starting);
+            }
+        }
+        states
     }
 
     /// The notice about a node command that takes long.
@@ -87,6 +113,16 @@ impl InjectedFaults {
         let took_ms = now_ms.saturating_sub(*since_ms);
         let took = format_duration(took_ms / 1_000 * 1_000);
         (took_ms >= SLOW_COMMAND_MS).then(|| format!("{} {} has been running for {took}", action.verb(), action.node()))
+    }
+
+    /// See [`AttachedCluster::pending_node_commands`].
+    fn pending(&self, now_ms: u64) -> Vec<String> {
+        let running = self
+            .running
+            .values()
+            .map(|(action, _)| format!("the node command for `{} {}`", action.verb(), action.node()));
+        let failed = self.nodes.unconfirmed().filter(|(_, since_ms)| now_ms < since_ms + FAILED_COMMAND_GRACE_MS);
+        running.chain(failed.map(|(node, _)| format!("the effect of the failed command on node {node}"))).collect()
     }
 
     fn cut_links(&self) -> Vec<Link> {
@@ -124,21 +160,36 @@ pub(super) fn node_fault_refusal(command: &Command, node_command: &NodeCommand) 
 }
 
 impl AttachedObserverState {
-    /// Shows the active faults. A node that answers again without our help, for example after its service manager has restarted it,
-    /// has no fault any more.
+    /// Updates the faults of nodes from what the cluster shows, and passes all active faults to the observer.
     pub(super) fn refresh_faults(&mut self, now_ms: u64) {
         let now = Instant::from_millis(now_ms);
+        let awaits_quorum = self.awaits_quorum();
         let faults = &mut self.faults;
-        faults.down.retain(|id, _| faults.running.contains_key(id) || !self.feed.has_returned(*id));
 
-        faults.active.set_observed(faults.down.values().cloned().collect(), now);
+        faults.nodes.update(now_ms, |node| {
+            let is_responsive = self.feed.state_of(node).is_some_and(BrokerState::is_responsive);
+            let has_returned = self.feed.has_returned(node);
+            (!faults.running.contains_key(&node)).then_some(NodeObservation {
+                is_responsive,
+                has_returned,
+                awaits_quorum,
+            })
+        });
+
+        faults.active.set_observed(faults.nodes.down().map(|(_, fault)| fault.clone()).collect(), now);
         self.observer.set_faults(faults.active.list(&LinkFaultTable::default(), now));
         self.observer.set_machine_notice(faults.slow_command_notice(now_ms));
-        self.feed.known_states = faults.known_states();
+        self.feed.known_states = faults.known_states(now_ms);
     }
 
-    fn is_responsive(&self, node: BrokerId) -> bool {
+    pub(super) fn is_responsive(&self, node: BrokerId) -> bool {
         self.feed.state_of(node).is_some_and(BrokerState::is_responsive)
+    }
+
+    /// Whether nodes that the node command has taken down may be why there is no controller. Without one no broker starts, and no
+    /// dedicated controller is reported.
+    fn awaits_quorum(&self) -> bool {
+        self.coverage.lacks_controller && self.faults.nodes.down().next().is_some()
     }
 }
 
@@ -146,7 +197,7 @@ impl AttachedCluster {
     /// Lets commands stop and start nodes with a node command, once the user has confirmed that. `has_terminal`: no console is open, so
     /// the command may use the terminal, and has no timeout. It has no effect on a cluster that may not be changed.
     pub fn use_node_command(&self, node_command: NodeCommand, has_terminal: bool) {
-        if self.inner.options.may_change {
+        if self.inner.options.permission != ChangePermission::ReadOnly {
             let faults = &mut self.inner.lock_state().faults;
             faults.node_command = Some(node_command);
             faults.has_terminal = has_terminal;
@@ -159,32 +210,63 @@ impl AttachedCluster {
             if is_confirmed { Confirmation::Given } else { Confirmation::NotAsked };
     }
 
-    /// Refuses all further faults, and returns the commands that have injected those that are still active.
-    pub fn close_faults(&self) -> Vec<String> {
-        let faults = &mut self.inner.lock_state().faults;
-        faults.is_closed = true;
-        faults.confirmation =
-            if faults.prompt().is_some() { Confirmation::NotAsked } else { faults.confirmation.clone() };
+    /// What has to end before the active faults are known: the node commands that are running, and the observation of nodes whose
+    /// command has just failed. Each is the object of a sentence.
+    pub fn pending_node_commands(&self) -> Vec<String> {
+        self.inner.lock_state().faults.pending(self.inner.now_ms())
+    }
+
+    /// Waits until [`AttachedCluster::pending_node_commands`] is empty.
+    pub fn wait_for_node_commands(&self) {
+        self.request_refresh();
+        let has_ended = |observed: &mut AttachedObserverState| {
+            observed.faults.pending(self.inner.now_ms()).is_empty() && observed.faults.restart.is_none()
+        };
+        while !self.inner.wait_until(NODE_COMMAND_TIMEOUT, has_ended) {}
+    }
+
+    /// The faults of the node command that are active or may be, each as the command that has injected it.
+    pub fn active_faults(&self) -> Vec<String> {
+        let faults = &self.inner.lock_state().faults;
+        let mut lines: Vec<String> = faults.nodes.down().map(|(_, fault)| fault.command().to_string()).collect();
 
         // A link that is cut in both directions is listed once.
         let links = faults.cut_links();
-        let describe = |&(from, to): &Link| match links.contains(&(to, from)) {
-            true => (from < to).then(|| format!("link cut {from} {to}")),
-            false => Some(format!("link cut {from} to {to}")),
-        };
-        let nodes = faults.down.values().map(|fault| fault.command().to_string());
-        nodes.chain(links.iter().filter_map(describe)).collect()
+        for &(from, to) in &links {
+            match links.contains(&(to, from)) {
+                true if from < to => lines.push(format!("link cut {from} {to}")),
+                true => {}
+                false => lines.push(format!("link cut {from} to {to}")),
+            }
+        }
+        for (from, to) in &faults.unconfirmed_links {
+            lines.push(format!("link cut {from} to {to} (its command has failed, so the effect is unknown)"));
+        }
+        lines
     }
 
     /// The nodes that the node command has taken down.
     pub fn downed_nodes(&self) -> Vec<BrokerId> {
-        self.inner.lock_state().faults.down.keys().copied().collect()
+        self.inner.lock_state().faults.nodes.down().map(|(node, _)| node).collect()
+    }
+
+    /// The nodes that the node command has started, and that do not answer yet.
+    pub fn starting_nodes(&self) -> Vec<BrokerId> {
+        self.inner.lock_state().faults.nodes.recovering().collect()
+    }
+
+    /// Whether the node command has been called.
+    pub fn has_run_node_command(&self) -> bool {
+        self.inner.lock_state().faults.has_run
     }
 
     /// Executes a command of [`is_node_fault`] whose brokers are resolved to ids.
     pub(super) fn execute_node_fault(&self, command: &Command) -> Reply {
         let result = match command {
             Command::Heal => self.heal(),
+            Command::Undo { fault } if fault.is_empty() && self.cancel_restart() => {
+                return Reply::success("The restart is cancelled: it stops no further broker.");
+            }
             Command::Undo { fault } => return self.undo(fault),
             command => self.await_confirmation(command).and_then(|()| self.inject(command)),
         };
@@ -226,9 +308,11 @@ impl AttachedCluster {
     /// Waits until the user has confirmed the cluster's name, if this is the first fault.
     fn await_confirmation(&self, command: &Command) -> Result<(), String> {
         let mut observed = self.inner.lock_state();
+        if observed.change_log.is_closed {
+            return Err(CLOSED_REFUSAL.to_owned());
+        }
         let faults = &mut observed.faults;
         match faults.confirmation {
-            _ if faults.is_closed => return Err("the console has closed".to_owned()),
             Confirmation::Given => return Ok(()),
             Confirmation::Asking(_) => return Err("another fault waits for its confirmation".to_owned()),
             Confirmation::NotAsked => {}
@@ -248,11 +332,23 @@ impl AttachedCluster {
 
     /// Runs the node command for each action, and then waits until the cluster shows the effects. Nodes start together, because one
     /// alone may have no quorum, and then would not answer.
-    fn change_processes(&self, actions: &[NodeAction]) -> Result<(), String> {
+    pub(super) fn change_processes(&self, actions: &[NodeAction]) -> Result<(), String> {
+        self.for_each_action(actions, |action| {
+            self.change_process(action)?;
+            self.wait_for_node(action.node(), fault_of(action))
+        })
+    }
+
+    /// Checks that all actions fit the states of their nodes, and then runs `step` for all of them at the same time.
+    pub(super) fn for_each_action(
+        &self,
+        actions: &[NodeAction],
+        step: impl Fn(NodeAction) -> Result<(), String> + Sync,
+    ) -> Result<(), String> {
         actions.iter().try_for_each(|action| self.check_process_state(*action))?;
 
         std::thread::scope(|scope| {
-            let threads: Vec<_> = actions.iter().map(|action| scope.spawn(|| self.change_process(*action))).collect();
+            let threads: Vec<_> = actions.iter().map(|action| scope.spawn(|| step(*action))).collect();
             let errors: Vec<String> =
                 threads.into_iter().filter_map(|thread| thread.join().expect("it does not panic").err()).collect();
             if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
@@ -262,7 +358,7 @@ impl AttachedCluster {
     fn check_process_state(&self, action: NodeAction) -> Result<(), String> {
         let observed = self.inner.lock_state();
         let node = action.node();
-        let problem = match (action, observed.faults.down.get(&node)) {
+        let problem = match (action, observed.faults.nodes.fault(node)) {
             (NodeAction::Start(_), Some(Fault::Suspended(_))) => "is suspended: `resume` continues it",
             (NodeAction::Start(_), None) if observed.is_responsive(node) => "runs already",
             (NodeAction::Resume(_), Some(Fault::Down(..))) => "is not suspended",
@@ -276,78 +372,101 @@ impl AttachedCluster {
         Err(format!("broker {node} {problem}"))
     }
 
-    fn change_process(&self, action: NodeAction) -> Result<(), String> {
+    /// Runs the node command for a process, and notes its result.
+    pub(super) fn change_process(&self, action: NodeAction) -> Result<(), String> {
         let node = action.node();
-        let fault = match action {
-            NodeAction::Kill(_) => Some(Fault::Down(node, BrokerExit::Killed)),
-            NodeAction::Stop(_) => Some(Fault::Down(node, BrokerExit::Stopped)),
-            NodeAction::Suspend(_) => Some(Fault::Suspended(node)),
-            _ => None,
-        };
-        let is_fault = fault.is_some();
-        if is_fault {
+        let fault = fault_of(action);
+        if fault.is_some() {
             self.refresh_log_ends(node);
         }
 
-        // The node can go silent before the command has ended.
-        let mut before = None;
-        let result = self.run_node_command(action, |observed| {
+        let call = self.begin_node_command(action, |observed| {
+            let before = (observed.faults.nodes.fault(node).cloned(), observed.is_responsive(node));
             observed.feed.forget_return(node);
-            before = fault.and_then(|fault| observed.faults.down.insert(node, fault));
+            if let Some(fault) = fault.clone() {
+                observed.faults.nodes.set_down(node, fault, self.inner.now_ms());
+            }
+            before
         });
+        let (call, (earlier_fault, was_responsive)) = call.map_err(|error| describe_error(action, &error))?;
 
-        let mut observed = self.inner.lock_state();
-        match (&result, before) {
-            (Ok(()), _) if !is_fault => _ = observed.faults.down.remove(&node),
-            (Err(NodeCommandError::Failed(_)), Some(before)) => _ = observed.faults.down.insert(node, before),
-            (Err(NodeCommandError::Failed(_)), None) if is_fault => _ = observed.faults.down.remove(&node),
-            _ => {}
-        }
-        drop(observed);
-        result.map_err(|error| describe_error(action, &error))?;
-
+        let result = self.finish_node_command(call, |observed, result| {
+            let now_ms = self.inner.now_ms();
+            let nodes = &mut observed.faults.nodes;
+            match (result, fault, earlier_fault) {
+                (Ok(()), None, _) => nodes.set_recovering(node, now_ms),
+                (Err(_), None, _) => nodes.set_not_recovered(node, now_ms),
+                (Ok(()) | Err(NodeCommandError::TimedOut), Some(_), _) => {}
+                (Err(_), Some(_), Some(earlier)) => nodes.set_down(node, earlier, now_ms),
+                // The connection to the node's machine can break after the signal was sent.
+                (Err(_), Some(fault), None) if was_responsive => nodes.set_unconfirmed(node, fault, now_ms),
+                (Err(_), Some(_), None) => nodes.forget(node),
+            }
+        });
         self.request_refresh();
-        self.wait_for_node(node, !is_fault)
+        result.map_err(|error| describe_error(action, &error))
     }
 
-    /// Runs the node command, after `before`. Each node has one command at a time.
-    fn run_node_command(
+    /// Registers a call of the node command, and runs `before` under the same lock. Each node has one command at a time.
+    fn begin_node_command<T>(
         &self,
         action: NodeAction,
-        before: impl FnOnce(&mut AttachedObserverState),
-    ) -> Result<(), NodeCommandError> {
+        before: impl FnOnce(&mut AttachedObserverState) -> T,
+    ) -> Result<(NodeCommandCall, T), NodeCommandError> {
         let mut observed = self.inner.lock_state();
-        let node_command = observed.faults.node_command.clone().expect("the caller has checked it");
-        let timeout = (!observed.faults.has_terminal).then_some(NODE_COMMAND_TIMEOUT);
+        let is_fault = fault_of(action).is_some() || matches!(action, NodeAction::Cut { .. });
+        if is_fault && observed.change_log.is_closed {
+            return Err(NodeCommandError::Closed);
+        }
         if let Some((other, _)) = observed.faults.running.get(&action.node()) {
             return Err(NodeCommandError::Busy(*other));
         }
-        observed.faults.running.insert(action.node(), (action, self.inner.now_ms()));
-        before(&mut observed);
-        drop(observed);
 
-        let result = node_command.run(action, timeout);
-        self.inner.lock_state().faults.running.remove(&action.node());
+        let faults = &mut observed.faults;
+        faults.running.insert(action.node(), (action, self.inner.now_ms()));
+        faults.has_run = true;
+        let call = NodeCommandCall {
+            command: faults.node_command.clone().expect("the caller has checked it"),
+            action,
+            has_terminal: faults.has_terminal,
+        };
+        Ok((call, before(&mut observed)))
+    }
+
+    /// Runs a registered call. `after` notes the result under the lock that ends the call, so that a list of faults has one or the other.
+    fn finish_node_command(
+        &self,
+        call: NodeCommandCall,
+        after: impl FnOnce(&mut AttachedObserverState, &Result<(), NodeCommandError>),
+    ) -> Result<(), NodeCommandError> {
+        let timeout = (!call.has_terminal).then_some(NODE_COMMAND_TIMEOUT);
+        let result = call.command.run(call.action, timeout);
+
+        let mut observed = self.inner.lock_state();
+        observed.faults.running.remove(&call.action.node());
+        after(&mut observed, &result);
         result
     }
 
-    /// Waits until the cluster shows that a node answers, or that it does not.
-    fn wait_for_node(&self, node: BrokerId, answers: bool) -> Result<(), String> {
-        // Without a quorum no broker starts, and no controller reports another.
-        let has_effect = |observed: &mut AttachedObserverState| {
-            observed.is_responsive(node) == answers
-                || answers && !observed.faults.down.is_empty() && observed.coverage.lacks_controller
+    /// Waits until the cluster shows that a node with a new fault does not answer, or that one without it does.
+    pub(super) fn wait_for_node(&self, node: BrokerId, fault: Option<Fault>) -> Result<(), String> {
+        let has_effect = |observed: &mut AttachedObserverState| match fault {
+            Some(_) => !observed.is_responsive(node) || observed.change_log.is_closed,
+            None => observed.is_responsive(node) || observed.awaits_quorum(),
         };
         if self.inner.wait_until(NODE_STATE_TIMEOUT, has_effect) {
             return Ok(());
         }
 
-        self.inner.lock_state().faults.down.remove(&node);
-        let state = if answers { "does not answer" } else { "still answers" };
-        Err(format!(
-            "the node command has succeeded, but broker {node} {state} after {} s",
-            NODE_STATE_TIMEOUT.as_secs()
-        ))
+        let state = match fault {
+            Some(fault) => {
+                self.inner.lock_state().faults.nodes.set_unconfirmed(node, fault, self.inner.now_ms());
+                "still answers"
+            }
+            None => "does not answer",
+        };
+        let waited_s = NODE_STATE_TIMEOUT.as_secs();
+        Err(format!("the node command has succeeded, but broker {node} {state} after {waited_s} s"))
     }
 
     /// Requests the log end offsets of a broker once more: the console shows them while it is down, and cannot ask for them then.
@@ -367,49 +486,9 @@ impl AttachedCluster {
         }
     }
 
-    /// Restarts brokers one after the other, each when the one before is back in its ISRs. Those that are down come first.
-    fn restart(&self, nodes: &[BrokerId]) -> Result<Reply, String> {
-        let (running, down): (Vec<BrokerId>, Vec<BrokerId>) =
-            nodes.iter().partition(|id| self.inner.lock_state().is_responsive(**id));
-        let mut lines = vec![format!("`restart {}` is done.", join_ids(nodes))];
-        let mut await_isrs = |ids: &[BrokerId]| {
-            if !self.wait_until_in_sync(ids) {
-                lines.push(format!(
-                    "warning: after {}s, broker {} was not back in every ISR",
-                    ISR_TIMEOUT.as_secs(),
-                    join_ids(ids)
-                ));
-            }
-        };
-
-        if !down.is_empty() {
-            self.change_processes(&Vec::from_iter(down.iter().map(|id| self.recovery_action(*id))))?;
-            if self.downed_nodes().is_empty() {
-                await_isrs(&down);
-            }
-        }
-        for node in running {
-            self.change_processes(&[NodeAction::Stop(node)])?;
-            self.change_processes(&[NodeAction::Start(node)])?;
-            await_isrs(&[node]);
-        }
-        Ok(done_on(&lines.join("\n"), nodes))
-    }
-
-    /// Waits until these brokers are in the ISR of each of their partitions, whatever other replicas are missing. Returns whether they are.
-    fn wait_until_in_sync(&self, brokers: &[BrokerId]) -> bool {
-        self.request_refresh();
-        self.wait_for_responses();
-
-        self.inner.wait_until(ISR_TIMEOUT, |observed| {
-            let mut partitions = observed.observer.metadata_image().partitions();
-            partitions
-                .all(|(.., state)| brokers.iter().all(|id| !state.replicas.contains(id) || state.isr.contains(id)))
-        })
-    }
-
-    fn recovery_action(&self, node: BrokerId) -> NodeAction {
-        match self.inner.lock_state().faults.down.get(&node) {
+    /// The action that brings a node back.
+    pub(super) fn recovery_action(&self, node: BrokerId) -> NodeAction {
+        match self.inner.lock_state().faults.nodes.fault(node) {
             Some(Fault::Suspended(_)) => NodeAction::Resume(node),
             _ => NodeAction::Start(node),
         }
@@ -442,31 +521,45 @@ impl AttachedCluster {
         let cut = [FaultEdit::Set(Fault::Link(link, LinkFault::Cut))];
         let action = if is_cut { NodeAction::Cut { node, peer } } else { NodeAction::Heal { node, peer } };
 
-        let mut ids = Vec::new();
-        let result = self.run_node_command(action, |observed| {
-            if is_cut {
-                ids.extend(observed.faults.active.apply(&cut, now).began.iter().map(|entry| entry.id));
+        let call = self.begin_node_command(action, |observed| match is_cut {
+            true => observed.faults.active.apply(&cut, now).began.iter().map(|entry| entry.id).collect(),
+            false => Vec::new(),
+        });
+        let (call, ids) = call.map_err(|error| describe_error(action, &error))?;
+
+        let result = self.finish_node_command(call, |observed, result| {
+            let faults = &mut observed.faults;
+            let is_failed_cut = is_cut && matches!(result, Err(NodeCommandError::Failed(_)));
+            if is_failed_cut {
+                faults.unconfirmed_links.insert(link);
+            } else if result.is_ok() {
+                faults.unconfirmed_links.remove(&link);
+            }
+
+            match is_failed_cut || (!is_cut && result.is_ok()) {
+                true => _ = faults.active.apply(&[FaultEdit::Heal(FaultTarget::Link(link))], now),
+                false => began.extend(ids),
             }
         });
-
-        let is_open = if is_cut { matches!(result, Err(NodeCommandError::Failed(_))) } else { result.is_ok() };
-        match is_open {
-            true => _ = self.inner.lock_state().faults.active.apply(&[FaultEdit::Heal(FaultTarget::Link(link))], now),
-            false => began.extend(ids),
-        }
         result.map_err(|error| describe_error(action, &error))
     }
 
-    /// Ends every fault that this program has injected. One that cannot be ended does not keep the others.
+    /// Ends every fault that this program has injected, and a rolling restart. One that cannot be ended does not keep the others.
     fn heal(&self) -> Result<Reply, String> {
+        // The restart first starts the broker that it has stopped.
+        let was_restarting = self.cancel_restart();
+        while !self.inner.wait_until(NODE_COMMAND_TIMEOUT, |observed| observed.faults.restart.is_none()) {}
+
         let observed = self.inner.lock_state();
-        let links = observed.faults.cut_links();
+        let mut links = observed.faults.cut_links();
+        links.extend(&observed.faults.unconfirmed_links);
         let consumers = observed.faults.active.faulty_consumers();
         drop(observed);
 
         let nodes: Vec<NodeAction> = self.downed_nodes().into_iter().map(|node| self.recovery_action(node)).collect();
         if links.is_empty() && consumers.is_empty() && nodes.is_empty() {
-            return Ok(Reply::success("This console has no active fault."));
+            let text = if was_restarting { "The restart is cancelled." } else { "This console has no active fault." };
+            return Ok(Reply::success(text));
         }
 
         for name in consumers {
@@ -474,8 +567,15 @@ impl AttachedCluster {
         }
         let mut errors: Vec<String> =
             links.into_iter().filter_map(|link| self.change_link(link, false, &mut Vec::new()).err()).collect();
-        errors.extend(self.change_processes(&nodes).err());
+        errors.extend(self.recover_nodes(&nodes).err());
         if errors.is_empty() { Ok(Reply::success("Every fault has ended.")) } else { Err(errors.join("; ")) }
+    }
+
+    /// Starts and resumes nodes, and waits for them only after all commands have ended, when a quorum is possible again.
+    fn recover_nodes(&self, actions: &[NodeAction]) -> Result<(), String> {
+        let started = self.for_each_action(actions, |action| self.change_process(action));
+        let answered = self.starting_nodes().into_iter().try_for_each(|node| self.wait_for_node(node, None));
+        started.and(answered)
     }
 
     fn record_undo(&self, command: &Command) {
@@ -527,7 +627,7 @@ impl AttachedCluster {
     }
 }
 
-fn done_on(text: &str, nodes: &[BrokerId]) -> Reply {
+pub(super) fn done_on(text: &str, nodes: &[BrokerId]) -> Reply {
     Reply::success_with_data(text, json!({ "brokers": Vec::from_iter(nodes.iter().map(|id| id.0)) }))
 }
 
@@ -538,6 +638,7 @@ fn describe_error(action: NodeAction, error: &NodeCommandError) -> String {
         NodeCommandError::TimedOut => {
             format!("{call} was ended after {} s, and its effect is unknown", NODE_COMMAND_TIMEOUT.as_secs())
         }
+        NodeCommandError::Closed => CLOSED_REFUSAL.to_owned(),
         NodeCommandError::Busy(other) => {
             format!("{call} cannot run yet: that for `{} {}` is still running", other.verb(), other.node())
         }

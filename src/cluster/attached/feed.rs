@@ -143,7 +143,9 @@ impl PolledClusterEventEmitter {
         }
         observer.apply_snapshots(&snapshots);
         observer.set_without_quotas(poller.remote.is_without_quotas);
-        if poller.remote.lacks_controller()
+        let is_down =
+            |id| self.states.get(&id).is_some_and(|state| state.is_dead() || *state == BrokerState::Suspended);
+        if poller.remote.has_lost_controller(now_ms, is_down)
             && self.election_ms.is_none_or(|at_ms| now_ms >= at_ms + ELECTION_EVIDENCE_MS)
         {
             observer.on_controller_missing(self.controller.map(|(id, _)| id));
@@ -164,7 +166,7 @@ impl PolledClusterEventEmitter {
     }
 
     /// Reports brokers in the metadata or with replicas, and controllers that are not brokers.
-    fn report_nodes(&self, remote: &PolledClusterState, observer: &mut Observer) {
+    fn report_nodes(&mut self, remote: &PolledClusterState, observer: &mut Observer) {
         let known: BTreeSet<BrokerId> = observer.nodes().map(|(id, _)| id).collect();
         for (id, node) in &remote.nodes {
             if !known.contains(id) {
@@ -173,8 +175,10 @@ impl PolledClusterEventEmitter {
             observer.set_broker_port(*id, node.port);
         }
         // The quorum's response can come after the metadata.
-        let has_new_member = remote.quorum.iter().flat_map(PolledQuorum::voters).any(|id| !known.contains(id));
-        if Arc::ptr_eq(&remote.image, &self.image) && !has_new_member {
+        let voters: BTreeSet<BrokerId> = remote.quorum.iter().flat_map(PolledQuorum::voters).copied().collect();
+        let has_former_voter =
+            observer.nodes().any(|(id, is_controller_only)| is_controller_only && !voters.contains(&id));
+        if Arc::ptr_eq(&remote.image, &self.image) && voters.is_subset(&known) && !has_former_voter {
             return;
         }
         let hosts: BTreeSet<BrokerId> =
@@ -182,11 +186,36 @@ impl PolledClusterEventEmitter {
         for id in hosts.iter().filter(|id| !known.contains(id) && !remote.nodes.contains_key(id)) {
             observer.add_broker(*id, NO_PORT);
         }
-        for id in remote.quorum.iter().flat_map(PolledQuorum::voters) {
+        for id in &voters {
             if !known.contains(id) && !remote.nodes.contains_key(id) && !hosts.contains(id) {
                 observer.add_controller_only_node(*id, None);
             }
         }
+
+        // A node that the node command has taken down stays, so that it can be started.
+        for id in known {
+            let is_member = remote.nodes.contains_key(&id) || hosts.contains(&id) || voters.contains(&id);
+            if !is_member && !self.known_states.contains_key(&id) {
+                self.report_removal(id, observer);
+            }
+        }
+    }
+
+    fn report_removal(&mut self, node: BrokerId, observer: &mut Observer) {
+        self.states.remove(&node);
+        self.responsive_since_ms.remove(&node);
+        self.returned.remove(&node);
+        self.unresponsive_events.remove(&node);
+        self.unresponsive_from_start.remove(&node);
+
+        observer.remove_broker(node);
+        observer.record_host_event(HostEventDescription {
+            kind: TimelineKind::ConfigChanged,
+            text: format!("node {node} is not a member of the cluster any more"),
+            broker: None,
+            cause: None,
+            is_ongoing: false,
+        });
     }
 
     /// Reports which brokers answer.
@@ -201,8 +230,9 @@ impl PolledClusterEventEmitter {
         for (id, is_controller_only) in members {
             let member = poller.remote.quorum.as_ref().and_then(|quorum| quorum.members.get(&id));
             let state = match (poller.unresponsive.get(&id), is_controller_only) {
+                // Only the active controller reports the others.
                 (_, true) if poller.remote.lacks_controller() || poller.remote.is_quorum_outdated => {
-                    silent("no controller reports it")
+                    Some(BrokerState::Unknown)
                 }
                 (_, true) => match member.map(|member| member.is_absent) {
                     Some(true) => silent("it fetches no metadata"),
@@ -230,7 +260,10 @@ impl PolledClusterEventEmitter {
                 (None, false) => None,
             };
             let Some(state) = state else { continue };
-            let state = self.known_states.get(&id).filter(|_| state.is_dead()).cloned().unwrap_or(state);
+            let state = match self.known_states.get(&id) {
+                Some(known) if !state.is_responsive() => known.clone(),
+                _ => state,
+            };
             let before = self.states.get(&id);
             // A broker with another error is in the same outage. A controller changes its reason when the quorum returns.
             if before
@@ -238,13 +271,12 @@ impl PolledClusterEventEmitter {
             {
                 continue;
             }
-            let was_silent = before.is_some_and(|before| !before.is_responsive());
+            let was_silent = self.unresponsive_events.contains_key(&id);
 
-            // A node that was started is not back before it answers, and until then its outage stays what it was.
-            if !state.is_responsive()
-                && before.is_some_and(|before| was_silent && !matches!(before, BrokerState::Silent { .. }))
-                && !self.known_states.contains_key(&id)
-            {
+            // A node that a command has failed to bring back keeps the outage that it had.
+            let is_known_outage =
+                matches!(before, Some(BrokerState::Killed | BrokerState::Stopped | BrokerState::Suspended));
+            if is_known_outage && !state.is_responsive() && !self.known_states.contains_key(&id) {
                 continue;
             }
 
@@ -254,7 +286,9 @@ impl PolledClusterEventEmitter {
                 .map_or_else(|| poller.responding.get(&id).copied(), |one| one.last_response_ms);
             observer.set_earliest_event_time(before.and(last_response_ms.or(self.metadata_ms)));
             let event = observer.set_broker_state(id, state.clone(), None);
-            if !state.is_responsive() {
+            if matches!(state, BrokerState::Starting | BrokerState::Unknown) {
+                // Neither is an outage, or the cause of an election.
+            } else if !state.is_responsive() {
                 self.unresponsive_events.insert(id, event);
                 self.unresponsive_from_start.extend(before.is_none().then_some(id));
             } else if was_silent {

@@ -4,7 +4,8 @@
 //!
 //! Not here: predictions from known data (`observation::forecast`).
 
-use super::handle::{AttachedCluster, AttachedObserverState};
+use super::handle::AttachedCluster;
+use super::observer_state::AttachedObserverState;
 use kafkarium_command::retention::Retention;
 use kafkarium_command::{Command, ConfigResourceArg, GroupCommand, TopicCommand};
 use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect};

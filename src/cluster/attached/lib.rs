@@ -3,7 +3,7 @@
 //! [`AttachedCluster`] is the handle. `poller` sends the requests, `remote_state` stores the responses, and `feed` passes them to the observer from which
 //! every screen is drawn.
 //!
-//! Invariants: no request changes the cluster unless the user allows it (`may_change`). Data that the cluster refuses to return is missing, with a
+//! Invariants: no request changes the cluster unless the user allows it (`consent`). Data that the cluster refuses to return is missing, with a
 //! message, and the rest is shown. The request rate stays within the budget, for clusters of any size.
 //!
 //! Not here: drawing, connections (`net`), the effects of commands (`admin`).
@@ -16,7 +16,9 @@ mod api;
 mod assessment_tests;
 mod backend;
 mod budget;
-
+mod changes;
+mod clean_up;
+mod consent;
 #[cfg(test)]
 mod diagnosis_tests;
 mod execute;
@@ -26,16 +28,21 @@ mod forecast;
 mod handle;
 mod incident;
 mod node_command;
+mod node_faults;
+mod observer_state;
 mod pipelines;
 mod poller;
 mod preview;
 mod remote_state;
 mod requests;
+mod restart;
 mod status;
 #[cfg(test)]
 mod tests;
 
 pub use backend::AttachedBackend;
+pub use clean_up::CleanUpReport;
+pub use consent::{ChangePermission, LessonRefusal};
 pub use execute::unsupported_reason;
 pub use handle::{AttachOptions, AttachedCluster};
 pub use node_command::NodeCommand;

@@ -6,6 +6,7 @@
 
 use kafkarium_protocol::ids::BrokerId;
 use rustix::process::{Pid, Signal, kill_process_group};
+use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -79,6 +80,8 @@ pub(super) enum NodeCommandError {
     TimedOut,
     /// It was not started, because this one is still running for the same node.
     Busy(NodeAction),
+    /// It was not started, because it injects a fault and the user has left.
+    Closed,
 }
 
 /// A shell command that acts on a node of the cluster, and exits with 0 when that is done.
@@ -113,14 +116,19 @@ impl NodeCommand {
     /// Runs the command, and waits until it exits.
     ///
     /// With a `timeout` it runs in a process group of its own, so that it cannot read the keys of the console, and so that all its
-    /// processes can be ended. Without one it can ask for a password at the terminal.
+    /// processes can be ended. Without one it can ask for a password at the terminal. A Ctrl-C that ends this program does not
+    /// interrupt it halfway.
     pub(super) fn run(&self, action: NodeAction, timeout: Option<Duration>) -> Result<(), NodeCommandError> {
         assert!(action.peer().is_none() || self.cuts_links(), "a command only gets the verbs that it offers");
         let io_error = |error: io::Error| NodeCommandError::Failed(error.to_string());
 
+        // Only the foreground process group can read the terminal, and that one also gets its Ctrl-C.
+        let shares_terminal = timeout.is_none() && File::open("/dev/tty").is_ok();
+        let line = if shares_terminal { format!("trap '' INT\n{}", self.line(action)) } else { self.line(action) };
+
         let mut shell = Command::new("sh");
-        shell.args(["-c", &self.line(action)]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-        if timeout.is_some() {
+        shell.args(["-c", &line]).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+        if !shares_terminal {
             shell.process_group(0);
         }
         let mut child = shell.spawn().map_err(io_error)?;

@@ -3,8 +3,9 @@
 //!
 //! Invariant: the user has to type the full name of the resource.
 
-use super::handle::{AttachedCluster, AttachedObserverState};
-use kafkarium_command::values::ConsumeStartPosition;
+use super::handle::AttachedCluster;
+use super::observer_state::AttachedObserverState;
+use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
 use kafkarium_command::{
     AclCommand, BrokerSelector, Command, ConfigResourceArg, ElectCommand, GroupCommand, PartitionArg, QuotaCommand,
     ScramUserCommand, TopicCommand, TransactionCommand, UserLoginFaultCommand,
@@ -148,16 +149,23 @@ fn preview_destructive_command(command: &Command, observer: &Observer, server: &
             to: format_coordinator(name),
             same_as: tool("kafka-consumer-groups", format!("--delete --group {name}")),
         },
-        Command::Group(GroupCommand::Reset { name, topic, to, execute: true }) => DeleteCommandPreview {
-            name: name.clone(),
-            users: Vec::new(),
-            request: format!("OffsetCommit {name}: every partition of {topic}"),
-            to: format_coordinator(name),
-            same_as: tool(
-                "kafka-consumer-groups",
-                format!("--reset-offsets --group {name} --topic {topic} {} --execute", format_reset_flag(to)),
-            ),
-        },
+        Command::Group(reset @ GroupCommand::Reset { name, topic, to, execute: true, .. }) => {
+            let is_topic = |topic: &str| observer.metadata_image().topic_ids.contains_key(topic);
+            let (partitions, topic) = match reset.partition_to_reset(is_topic) {
+                Some(one) => (one.to_string(), format!("{}:{}", one.topic, one.partition)),
+                None => (format!("every partition of {topic}"), topic.clone()),
+            };
+            DeleteCommandPreview {
+                name: name.clone(),
+                users: Vec::new(),
+                request: format!("OffsetCommit {name}: {partitions}"),
+                to: format_coordinator(name),
+                same_as: tool(
+                    "kafka-consumer-groups",
+                    format!("--reset-offsets --group {name} --topic {topic} {} --execute", format_reset_flag(to)),
+                ),
+            }
+        }
         Command::Transaction(transaction) => return preview_transaction_abort(transaction, observer, server),
         command => return preview_access_change(command, observer, server),
     })
@@ -211,8 +219,12 @@ fn format_election_flags(partitions: &[PartitionArg]) -> String {
 }
 
 /// The option of `kafka-consumer-groups.sh` for the new offset.
-fn format_reset_flag(to: &ConsumeStartPosition) -> String {
-    match to {
+fn format_reset_flag(to: &ResetPosition) -> String {
+    let position = match to {
+        ResetPosition::Log(position) => position,
+        ResetPosition::Forward(count) => return format!("--shift-by {count}"),
+    };
+    match position {
         ConsumeStartPosition::Earliest => "--to-earliest".to_owned(),
         ConsumeStartPosition::Latest => "--to-latest".to_owned(),
         ConsumeStartPosition::Offset(offset) => format!("--to-offset {offset}"),
@@ -341,6 +353,9 @@ mod tests {
         assert!(tool("elect unclean a-0 b-1").ends_with(many));
         let reset = tool("group reset billing orders --to 2026-01-31T12:00:00Z --execute");
         assert!(reset.ends_with("--to-datetime 2026-01-31T12:00:00.000Z --execute"), "{reset}");
+        assert!(
+            tool("group reset billing orders-2 --to +1 --execute").ends_with("--topic orders:2 --shift-by 1 --execute")
+        );
         let mut transport = RecordingTransport(Vec::new());
         let command = parse_line("topic delete payments").expect("a command");
         kafkarium_admin::run(&command, &mut transport).expect("for any cluster");

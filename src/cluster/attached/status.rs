@@ -14,7 +14,7 @@ use std::time::Duration;
 
 /// How long `status` waits for the space of the disks. In a large cluster it knows only some by then.
 const DISKS_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long it waits for DescribeQuorum, which has to time out on every broker if there is no controller.
+/// How long it waits for DescribeQuorum, which times out on every broker if there is no controller.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The health of a cluster, in one word.
@@ -61,7 +61,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         }
 
         // A cluster may deny the request for its quorum, but one that does not answer it cannot fail over.
-        () if !knows_quorum => ClusterHealth::Degraded,
+        () if !knows_quorum || attached.is_controller_silent => ClusterHealth::Degraded,
         () => ClusterHealth::Healthy,
     };
     let (controller, under_replicated) = {
@@ -76,7 +76,11 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         (ClusterHealth::Unreachable, _) => format!("{name}: no broker answers"),
         (_, Some(id)) => format!("{name}: {up} of {} brokers answer, {id} is the controller", view.brokers.len()),
         (_, None) => {
-            format!("{name}: {up} of {} brokers answer, {}", view.brokers.len(), describe_missing_controller(&findings))
+            format!(
+                "{name}: {up} of {} brokers answer, {}",
+                view.brokers.len(),
+                describe_missing_controller(&findings, &attached)
+            )
         }
     };
     let describe_state = |state: &BrokerState| match state {
@@ -129,9 +133,13 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
     (health, with_http_url(Reply::success_with_data(lines.join("\n"), data), view.host.http.as_deref()))
 }
 
-fn describe_missing_controller(findings: &[Finding]) -> &'static str {
+fn describe_missing_controller(findings: &[Finding], attached: &AttachedClusterStatus) -> &'static str {
     let is_lost = findings.iter().any(|finding| matches!(finding.problem, Problem::NoController { .. }));
-    if is_lost { "but no controller does" } else { "and the quorum is unknown" }
+    match (is_lost, attached.is_controller_silent) {
+        (true, _) => "but no controller does",
+        (false, true) => "and the quorum is unknown, because DescribeQuorum times out",
+        (false, false) => "and the quorum is unknown",
+    }
 }
 
 /// A line for a problem that degrades the cluster, and that the states of brokers and the counts of partitions do not show.

@@ -1,24 +1,19 @@
 //! Plays a lesson on an attached cluster, such as Apache Kafka, to show it
 //! there or to check that it holds.
 //!
-//! Invariants: existing topics are never changed. At the end the lesson's topics are deleted, its clients stopped and
-//! its faults removed, also after an error.
-//!
-//! Not here: the sequence of a lesson (`player`), and the requests to the cluster.
+//! Not here: the sequence of a lesson (`player`), what it may change and the clean-up after it (`kafkarium_attached`).
 
 use crate::{LessonHost, is_same_output};
-use kafkarium_attached::{AttachedCluster, NodeCommand, unsupported_reason};
+use kafkarium_attached::{AttachedCluster, LessonRefusal, NodeCommand, unsupported_reason};
 use kafkarium_command::predicate::{
     ClusterMetric, ClusterPredicate, ComparisonOp, GroupMetric, PartitionMetric, PredicateResult,
 };
-use kafkarium_command::{BrokerSelector, LinkFaultCommand};
-use kafkarium_command::{Command, ConsumeCommand, GroupCommand, ProduceOrStopCommand, Reply, TopicCommand, parse_line};
-use kafkarium_engine::group::OFFSETS_TOPIC;
-use kafkarium_protocol::error::ErrorCode;
+use kafkarium_command::values::KeyValueArg;
+use kafkarium_command::{
+    BrokerSelector, Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, LinkFaultCommand,
+    ProduceOrStopCommand, Reply, TopicCommand, TransactionCommand,
+};
 use kafkarium_view::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
-use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long a lesson waits for anything: sessions of brokers last 9 s with Kafka's own settings, and its processes start slowly.
@@ -28,12 +23,6 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 const MIN_SESSION_TIMEOUT: Duration = Duration::from_secs(6);
 /// States of groups that last as long as a few requests.
 const TRANSIENT_STATES: [&str; 4] = ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"];
-/// The errors about a topic or group that does not exist.
-const NOT_FOUND_ERRORS: [ErrorCode; 3] =
-    [ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicId, ErrorCode::GroupIdNotFound];
-
-/// The pause before a command is repeated.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 fn awaits_share_deliveries(command: &Command) -> bool {
     use GroupMetric::{Acknowledged, Acquired, Archived, Available};
@@ -67,123 +56,107 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, node_command: Option<&
         };
         Some(format!("`{command}`: {reason}"))
     };
-    let step = lesson.command_lines().find_map(|line| match &line.action {
-        LessonScriptAction::Command(command) => cannot(command),
-        _ => None,
-    });
+    let step = commands_of(lesson).find_map(cannot);
     let needs = usize::from(lesson.brokers);
     step.or_else(|| (needs != brokers).then(|| format!("it needs {needs} brokers, and the cluster has {brokers}")))
 }
 
-/// Plays a lesson on an attached cluster. A clone can clean up while another thread plays.
-#[derive(Clone)]
+fn commands_of(lesson: &Lesson) -> impl Iterator<Item = &Command> {
+    lesson.command_lines().filter_map(|line| match &line.action {
+        LessonScriptAction::Command(command) => Some(&**command),
+        _ => None,
+    })
+}
+
+/// Checks that no broker has a higher value of a setting than a lesson can wait for.
+fn check_setting_limit(cluster: &AttachedCluster, limit: &KeyValueArg) -> Result<(), String> {
+    let needs = format!("it needs {} of at most {}", limit.key, limit.value);
+    let highest: i64 = limit.value.parse().expect("the parser has checked it");
+
+    for broker in cluster.responding_brokers() {
+        let entity = ConfigResourceArg::Broker(BrokerSelector::Ids(vec![broker]));
+        let settings = match cluster.execute_command(Command::Config(ConfigCommand::Describe { entity, all: true })) {
+            Reply::Done { data, .. } => data,
+            Reply::Failed { reason, .. } => return Err(format!("{needs}, and the value is unknown: {reason}")),
+        };
+
+        let setting = settings.as_array().into_iter().flatten().find(|setting| setting["name"] == *limit.key);
+        match setting.and_then(|setting| setting["value"].as_str()?.parse::<i64>().ok()) {
+            Some(value) if value <= highest => {}
+            Some(value) => return Err(format!("{needs}, and broker {broker} has {value}")),
+            None => return Err(format!("{needs}, and broker {broker} does not report it")),
+        }
+    }
+    Ok(())
+}
+
+/// Plays a lesson on an attached cluster.
 pub struct AttachedLessonHost {
     cluster: AttachedCluster,
     started_at: Instant,
-    topics: BTreeSet<String>,
-    groups: BTreeSet<String>,
     /// The number of brokers, if the lesson expects them to be the voters of the quorum.
     combined_nodes: Option<usize>,
     /// A load writes or has written: real time decides how much.
     has_load: bool,
-    /// The clean-up has begun, so the lesson may change nothing more.
-    is_over: Arc<AtomicBool>,
 }
 
 impl AttachedLessonHost {
     /// Plays on a cluster that may be changed, and that has a node command if the lesson needs one ([`unplayable_reason`]).
     ///
     /// # Errors
-    /// If the lesson would write to a topic or read in a group that is there already.
-    pub fn new(cluster: AttachedCluster, lesson: &Lesson) -> Result<AttachedLessonHost, String> {
-        let mut topics = BTreeSet::new();
-        let mut groups = BTreeSet::new();
-        let mut counts_partitions = false;
-        for line in lesson.command_lines() {
-            let LessonScriptAction::Command(command) = &line.action else { continue };
-            match &**command {
-                Command::Topic(TopicCommand::Create { name, .. }) => _ = topics.insert(name.clone()),
-                Command::Consume(ConsumeCommand::Records(consume)) => groups.extend(consume.membership.group.clone()),
-                Command::Consume(ConsumeCommand::Join(join)) => groups.extend(join.consume.membership.group.clone()),
-                Command::Wait { predicate, .. } | Command::Expect { predicate } => {
-                    counts_partitions |= is_exact_partition_count(predicate)
-                }
-                _ => {}
-            }
+    /// If the lesson cannot hold on that cluster, or its text shows that it would change something that the user has not allowed.
+    pub fn new(cluster: AttachedCluster, lesson: &Lesson) -> Result<AttachedLessonHost, LessonRefusal> {
+        let counts_partitions = commands_of(lesson).any(|command| match command {
+            Command::Wait { predicate, .. } | Command::Expect { predicate } => is_exact_partition_count(predicate),
+            _ => false,
+        });
+        if counts_partitions && cluster.topic_count() > 0 {
+            let reason = "it counts all partitions, so it needs a cluster without other topics, even internal ones";
+            return Err(LessonRefusal::Unsuitable(reason.to_owned()));
         }
-        if let Some(name) = topics.iter().find(|name| cluster.has_topic(name)) {
-            return Err(format!("the cluster has a topic {name} already"));
+        for limit in &lesson.setting_limits {
+            check_setting_limit(&cluster, limit).map_err(LessonRefusal::Unsuitable)?;
         }
-        if counts_partitions && cluster.has_topic(OFFSETS_TOPIC) {
-            return Err("it counts all partitions, so it needs a cluster that no consumer group has used".to_owned());
-        }
+        cluster.check_lesson_commands(commands_of(lesson))?;
 
         Ok(AttachedLessonHost {
             cluster,
             started_at: Instant::now(),
-            topics,
-            groups,
             combined_nodes: (lesson.dedicated_controllers == 0).then_some(lesson.brokers.into()),
             has_load: false,
-            is_over: Arc::default(),
         })
     }
 
-    /// Executes a command, and repeats it as long as members of a group are still leaving.
-    fn execute_with_retry(&self, command: &Command) -> Reply {
-        let until = Instant::now() + WAIT_TIMEOUT;
-        loop {
-            match self.cluster.execute_command(command.clone()) {
-                Reply::Failed { error_code: Some(ErrorCode::NonEmptyGroup), .. } if Instant::now() < until => {
-                    std::thread::sleep(POLL_INTERVAL);
-                }
-                reply => return reply,
-            }
+    /// A condition that can be observed in place of one on a follower's high watermark, which only that follower knows. It cannot
+    /// be ahead of the leader's, so that one has to have reached the value. `None`: the condition can be observed as it is.
+    fn observable_predicate(&self, predicate: &ClusterPredicate) -> Option<ClusterPredicate> {
+        let ClusterPredicate::PartitionMetric {
+            metric: metric @ PartitionMetric::HighWatermark,
+            partition,
+            on: broker @ Some(_),
+            comparison,
+            value,
+        } = predicate
+        else {
+            return None;
+        };
+
+        let is_follower = ClusterPredicate::Leader { partition: partition.clone(), negated: true, broker: *broker };
+        if !self.cluster.execute_command(Command::Expect { predicate: is_follower.clone() }).is_success() {
+            return None;
         }
-    }
-
-    /// Ends the lesson and its clients.
-    pub fn stop(&self) {
-        self.is_over.store(true, Ordering::Release);
-        for line in ["produce stop", "consume stop"] {
-            self.cluster.execute_command(parse_line(line).expect("a command"));
-        }
-    }
-
-    /// The topics that the lesson creates.
-    pub fn topics(&self) -> impl Iterator<Item = &str> {
-        self.topics.iter().map(String::as_str)
-    }
-
-    /// Ends the clients and faults of the lesson, and deletes its topics and groups.
-    ///
-    /// # Errors
-    /// What is left, and why.
-    pub fn clean_up(&self) -> Result<(), String> {
-        self.stop();
-
-        let mut left = Vec::new();
-        if self.cluster.node_command().is_some()
-            && let Reply::Failed { reason, .. } = self.cluster.execute_command(Command::Heal)
-        {
-            left.push(reason);
-        }
-
-        let recovered = parse_line("wait under-replicated = 0").expect("a command");
-        let topics = self.topics.iter().map(|name| Command::Topic(TopicCommand::Delete { name: name.clone() }));
-        let groups = self.groups.iter().map(|name| Command::Group(GroupCommand::Delete { name: name.clone() }));
-        for command in topics.chain(groups).chain([with_attached_timeouts(recovered)]) {
-            match self.execute_with_retry(&command) {
-                // The lesson did not get that far, or deleted it itself.
-                Reply::Failed { reason, error_code, .. }
-                    if !error_code.is_some_and(|code| NOT_FOUND_ERRORS.contains(&code)) =>
-                {
-                    left.push(reason);
-                }
-                _ => {}
-            }
-        }
-        if left.is_empty() { Ok(()) } else { Err(left.join("; ")) }
+        let comparison = match comparison {
+            ComparisonOp::Equal | ComparisonOp::AtLeast => ComparisonOp::AtLeast,
+            ComparisonOp::Greater => ComparisonOp::Greater,
+            _ => return Some(is_follower),
+        };
+        Some(ClusterPredicate::PartitionMetric {
+            metric: *metric,
+            partition: partition.clone(),
+            on: None,
+            comparison,
+            value: *value,
+        })
     }
 }
 
@@ -245,6 +218,16 @@ fn equals_ignoring_numbers(output: &str, expected: &str) -> bool {
     without(output) == without(expected)
 }
 
+/// Whether a table has the expected rows, among those of the cluster's other users, which also widen its columns.
+fn has_rows(output: &str, expected: &str, ignores_numbers: bool) -> bool {
+    let is_same = |row: &str, wanted: &str| {
+        let has_name = row.split_whitespace().next() == wanted.split_whitespace().next();
+        row.split_whitespace().eq(wanted.split_whitespace())
+            || (ignores_numbers && has_name && equals_ignoring_numbers(row, wanted))
+    };
+    expected.lines().all(|wanted| output.lines().any(|row| is_same(row, wanted)))
+}
+
 /// An output with in-sync replicas by id: Kafka 4.3 takes them from a hash set (`Partition.prepareIsrExpand`), older ones keep them as they joined.
 fn with_sorted_isr(output: &str) -> String {
     let part = |part: &str| {
@@ -259,8 +242,13 @@ fn with_sorted_isr(output: &str) -> String {
 
 impl LessonHost for AttachedLessonHost {
     fn execute(&mut self, mut command: Command) -> Reply {
-        if self.is_over.load(Ordering::Acquire) {
+        if self.is_stopped() {
             return Reply::failed("the lesson has ended");
+        }
+        if let Command::Wait { predicate, .. } | Command::Expect { predicate } = &mut command
+            && let Some(observable) = self.observable_predicate(predicate)
+        {
+            *predicate = observable;
         }
         if let Command::Produce(ProduceOrStopCommand::Records(produce)) = &command {
             self.has_load |= produce.records.rate.is_some();
@@ -297,25 +285,8 @@ impl LessonHost for AttachedLessonHost {
     }
 
     fn check_predicate(&mut self, condition: &ClusterPredicate) -> PredicateResult {
-        // Only the leader returns its high watermark to clients, so a claim about another replica's is not compared.
-        if let ClusterPredicate::PartitionMetric {
-            metric: PartitionMetric::HighWatermark,
-            partition,
-            on: broker @ Some(_),
-            ..
-        } = condition
-        {
-            let is_other = self.check_predicate(&ClusterPredicate::Leader {
-                partition: partition.clone(),
-                negated: true,
-                broker: *broker,
-            });
-            if is_other.holds {
-                return is_other;
-            }
-        }
-
         let predicate = if self.has_load { with_any_record_count(condition) } else { condition.clone() };
+        let predicate = self.observable_predicate(&predicate).unwrap_or(predicate);
         match self.cluster.execute_command(Command::Expect { predicate }) {
             Reply::Done { text, .. } => {
                 PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
@@ -324,14 +295,27 @@ impl LessonHost for AttachedLessonHost {
         }
     }
 
+    fn is_stopped(&self) -> bool {
+        self.cluster.is_closed()
+    }
+
     fn output_match_timeout(&self) -> Duration {
         WAIT_TIMEOUT
     }
 
     fn output_matches(&self, line: &LessonScriptLine, output: &str, expected: &str) -> bool {
-        let is_of_group =
-            matches!(&line.action, LessonScriptAction::Command(command) if matches!(**command, Command::Group(_)));
-        let is_of_transaction = matches!(&line.action, LessonScriptAction::Command(command) if matches!(**command, Command::Transaction(_)));
+        let LessonScriptAction::Command(command) = &line.action else { return is_same_output(output, expected) };
+        let is_of_group = matches!(**command, Command::Group(_));
+        let is_of_transaction = matches!(**command, Command::Transaction(_));
+        let is_list = matches!(
+            **command,
+            Command::Topic(TopicCommand::List { .. })
+                | Command::Group(GroupCommand::List)
+                | Command::Transaction(TransactionCommand::List)
+        );
+        if is_list && has_rows(output, expected, !matches!(**command, Command::Topic(_))) {
+            return true;
+        }
 
         // Real time decides how far a load is. The cluster chooses coordinators and producer ids.
         let has_own_numbers = self.has_load || is_of_group || is_of_transaction;
@@ -356,6 +340,14 @@ mod tests {
         assert!(!equals_ignoring_numbers("orders/0   105  ann", "orders/0   105  ben"));
         assert!(!equals_ignoring_numbers("app: 2 members", "app: 2 members\nwithout a partition: dan"));
         assert_eq!(with_sorted_isr("orders-0 · isr 2,3,1 · replicas 2,3,1"), "orders-0 · isr 1,2,3 · replicas 2,3,1");
+    }
+
+    #[test]
+    fn a_list_may_have_the_rows_of_other_users() {
+        let output = "GROUP       STATE  COORDINATOR\naccounting  Empty  1\nmail        Empty  2";
+        assert!(has_rows(output, "GROUP  STATE  COORDINATOR\nmail   Empty  3", true));
+        assert!(!has_rows(output, "GROUP  STATE  COORDINATOR\nmail   Empty  3", false));
+        assert!(!has_rows(output, "GROUP  STATE   COORDINATOR\nmail   Stable  2", true));
     }
 
     #[test]

@@ -33,6 +33,10 @@ pub trait LessonHost {
     fn is_deterministic(&self) -> bool {
         false
     }
+    /// Whether the user has ended the lesson from another thread, so that its next steps mean nothing.
+    fn is_stopped(&self) -> bool {
+        false
+    }
     /// How long output may take to match the lesson's on a host that is not deterministic.
     fn output_match_timeout(&self) -> Duration {
         MATCH_TIMEOUT

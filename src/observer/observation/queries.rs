@@ -209,6 +209,7 @@ impl CommandCompletionSource for Observer {
                 BrokerState::Fenced => "fenced".to_owned(),
                 BrokerState::Crashed { .. } => "crashed".to_owned(),
                 BrokerState::Silent { .. } => "does not answer".to_owned(),
+                BrokerState::Unknown => "unknown".to_owned(),
             };
             CompletionCandidate { text: broker.id.to_string(), note, is_rejected: false }
         };

@@ -81,6 +81,7 @@ impl<'a> ReportReader<'a> {
         ClusterReport {
             at_ms: self.time.at_ms,
             controller: self.controller.active().map(|broker| broker.0),
+            lacks_controller: self.controller.missing_since_ms().is_some(),
             brokers: self
                 .brokers
                 .iter()

@@ -49,9 +49,22 @@ pub(super) fn unreachable_headline(view: &ClusterView) -> StatusHeadline {
 
 /// No problem is observed, and the cluster has not described its quorum.
 pub(super) fn unknown_quorum_headline(view: &ClusterView) -> StatusHeadline {
+    if view.host.attached.as_ref().is_some_and(|attached| attached.is_controller_silent) {
+        let sentence = |rest: &str| vec![strong_span("DescribeQuorum times out. "), plain_span(rest.to_owned())];
+        let long = sentence("There may be no controller, or the brokers have not found the new one yet.");
+        return new_headline("QUORUM UNKNOWN", [sentence(""), long.clone(), long]);
+    }
+
     let partitions = pluralize(u64::from(view.user_totals().partitions), "partition");
     let sentence =
         |state: &str| vec![strong_span(format!("{partitions}{state}. ")), plain_span("The quorum is unknown.")];
     let long = sentence(", all replicas in sync");
     new_headline("IN SYNC", [sentence(" in sync"), long.clone(), long])
+}
+
+/// No problem is observed, and the cluster names only the leaders of its partitions.
+pub(super) fn unknown_replicas_headline(view: &ClusterView) -> StatusHeadline {
+    let partitions = pluralize(u64::from(view.user_totals().partitions), "partition");
+    let sentence = vec![strong_span(format!("{partitions} with a leader. ")), plain_span("Replicas are not reported.")];
+    new_headline("ONLINE", [sentence.clone(), sentence.clone(), sentence])
 }

@@ -218,6 +218,7 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         Problem::Throttled(_) => sentences_headline("QUOTA", shown),
 
         Problem::NotObserved(AttachedClusterDataKind::Quorum) => attached::unknown_quorum_headline(view),
+        Problem::NotObserved(AttachedClusterDataKind::Replicas) => attached::unknown_replicas_headline(view),
         Problem::NotObserved(_) | Problem::CommitIntervalUnknown { .. } => sentences_headline("UNKNOWN", shown),
     };
 

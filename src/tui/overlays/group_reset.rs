@@ -18,8 +18,8 @@ use crate::msg::{Cmd, DialogResponse};
 use crate::pen::{Pen, wrap};
 use crate::text_input::{apply_key, insert_text};
 use crate::theme::ColorRole;
-use kafkarium_command::values::ConsumeStartPosition;
-use kafkarium_command::{Command, GroupCommand, Reply};
+use kafkarium_command::values::ResetPosition;
+use kafkarium_command::{Command, GroupCommand, PartitionArg, Reply};
 use kafkarium_view::TopicSummary;
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use tui_input::Input;
 /// The positions that the arrow keys select.
 const POSITIONS: [&str; 4] = ["earliest", "latest", "-10", "1h"];
 const TOPIC_HELP: &str = "↑ ↓ select a topic, the group's own first.";
-const POSITION_HELP: &str = "earliest, latest, an offset, -10 (records), 5m (ago) or a timestamp.";
+const POSITION_HELP: &str = "earliest, latest, an offset, +1 (skip), -10 (last), 5m (ago), a timestamp.";
 
 /// The state of the form that resets a group.
 #[derive(Debug, Clone)]
@@ -64,7 +64,10 @@ impl GroupResetForm {
         let topic = self.fields[0].value().to_owned();
         let to = self.fields[1].value().parse().ok()?;
         let name = self.group.clone();
-        (!topic.is_empty()).then(|| Command::Group(GroupCommand::Reset { name, topic, to, execute }).to_string())
+        if topic.is_empty() {
+            return None;
+        }
+        Some(Command::Group(GroupCommand::Reset { name, topic, partition: None, to, execute }).to_string())
     }
 
     /// Requests the offsets for the present values.
@@ -94,13 +97,15 @@ impl GroupResetForm {
 
     fn validate_field(&self, index: usize) -> FormFieldValidation {
         let value = self.fields[index].value();
+        let is_read = |topic: &str| self.topics[..self.own_topic_count].iter().any(|name| **name == *topic);
         match index {
             0 if value.is_empty() => FormFieldValidation::Invalid("needs a topic".to_owned()),
-            0 if self.topics[..self.own_topic_count].iter().any(|name| **name == *value) => {
-                FormFieldValidation::Info("the group reads it".to_owned())
+            0 if is_read(value) => FormFieldValidation::Info("the group reads it".to_owned()),
+            0 if value.parse::<PartitionArg>().is_ok_and(|partition| is_read(&partition.topic)) => {
+                FormFieldValidation::Info("only this partition".to_owned())
             }
             0 => FormFieldValidation::Warning("the group has not read it".to_owned()),
-            _ if value.parse::<ConsumeStartPosition>().is_ok() => FormFieldValidation::Valid,
+            _ if value.parse::<ResetPosition>().is_ok() => FormFieldValidation::Valid,
             _ => FormFieldValidation::Invalid("no position".to_owned()),
         }
     }

@@ -34,6 +34,8 @@ pub struct PlainModeReporter {
     chip: String,
     clock: ViewTimeMode,
     ledger_counts: Option<LedgerCounts>,
+    /// When the progress of the restart that is running was last printed, in milliseconds.
+    restart_printed_ms: Option<u64>,
     limiter: PrintedLineRateLimiter,
     /// The number of changes above the limit.
     suppressed: u64,
@@ -73,6 +75,7 @@ impl PlainModeReporter {
         changes.extend(self.report_new_events(view));
         changes.extend(self.report_headline_change(view));
         changes.extend(self.report_ledger_change(view));
+        changes.extend(self.report_restart_progress(view));
         self.at_ms = view.at_ms;
         self.limiter.refill(now_ms);
         let mut lines = Vec::new();
@@ -97,6 +100,21 @@ impl PlainModeReporter {
     /// Whether changes still have to be counted, even without new ones.
     pub(crate) fn has_suppressed_changes(&self) -> bool {
         self.suppressed > 0
+    }
+
+    /// What the rolling restart of an attached cluster waits for, from time to time.
+    fn report_restart_progress(&mut self, view: &ClusterView) -> Option<(u64, String)> {
+        const INTERVAL_MS: u64 = 10_000;
+        let Some(progress) = view.host.attached.as_ref().and_then(|attached| attached.restart_progress.as_ref()) else {
+            self.restart_printed_ms = None;
+            return None;
+        };
+        if self.restart_printed_ms.is_some_and(|at_ms| view.at_ms < at_ms + INTERVAL_MS) {
+            return None;
+        }
+
+        self.restart_printed_ms = Some(view.at_ms);
+        Some((view.at_ms, format!("The restart waits: {progress}. Ctrl-C cancels it.")))
     }
 
     fn report_clock_change(&mut self, view: &ClusterView, is_rewound: bool) -> Option<(u64, String)> {

@@ -109,6 +109,7 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
         BrokerState::Crashed { message } => format!("crashed {span} ago ({message})"),
         BrokerState::Silent { reason } if reason == BrokerState::NOT_LISTED => format!("fenced or down ({reason})"),
         BrokerState::Silent { reason } => format!("no answer for {span} ({reason})"),
+        BrokerState::Unknown => card.state.description(),
     };
     let node = view.node_name(card.id);
     let mut line = format!("{node:#}: {state}");

@@ -128,7 +128,7 @@ pub(super) fn add_timer(scene: &mut Scene, input: &SceneInput<'_>, row: Rect) {
 /// `is dead`; `None` if the broker answers.
 fn describe_absence(input: &SceneInput<'_>, broker: BrokerId) -> Option<&'static str> {
     match input.card(broker)?.state {
-        BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping => None,
+        BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping | BrokerState::Unknown => None,
         BrokerState::Killed | BrokerState::PowerLost | BrokerState::Crashed { .. } => Some("is dead"),
         BrokerState::Stopped => Some("is stopped"),
         BrokerState::Starting => Some("starts"),

@@ -201,7 +201,7 @@ fn draw_recovery_key(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &Br
     let (key, labels) = match card.state {
         _ if !view.host.can.faults => return,
         BrokerState::Suspended => ("S", [" resumes it", " resumes"]),
-        BrokerState::Starting => return,
+        BrokerState::Starting | BrokerState::Unknown => return,
         _ if card.cannot_start() => ("H", [" heals its disk", " heals"]),
         _ => ("R", [" starts it", " starts"]),
     };

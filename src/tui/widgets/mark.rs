@@ -38,6 +38,7 @@ pub(crate) fn broker_indicator(card: &BrokerCard) -> StatusIndicator {
         BrokerState::Fenced => new_indicator(ColorRole::Dead, glyphs::FENCED, "fenced"),
         BrokerState::Crashed { .. } => new_indicator(ColorRole::Dead, glyphs::DEAD, "crashed"),
         BrokerState::Silent { .. } => new_indicator(ColorRole::Dead, glyphs::DEAD, "silent"),
+        BrokerState::Unknown => new_indicator(ColorRole::Dim, "?", "unknown"),
     }
 }
 

@@ -381,13 +381,13 @@ fn under_replicated(view: &ClusterView) -> Option<Finding> {
 
 /// What an attached cluster has not shown, and a healthy state needs.
 fn missing_evidence(view: &ClusterView) -> impl Iterator<Item = AttachedClusterDataKind> {
-    let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
-    let lacks_topics = missing.any(|data| data.kind == AttachedClusterDataKind::Topics);
+    let lacks = |kind| view.host.attached.iter().flat_map(|attached| &attached.missing).any(|data| data.kind == kind);
     let knows_controller = view.host.attached.is_none()
         || view.health.no_controller_since_ms.is_some()
         || view.nodes().any(|card| card.quorum == QuorumRoleView::Controller);
     [
-        lacks_topics.then_some(AttachedClusterDataKind::Topics),
+        Some(AttachedClusterDataKind::Topics).filter(|kind| lacks(*kind)),
+        Some(AttachedClusterDataKind::Replicas).filter(|kind| lacks(*kind)),
         (!knows_controller).then_some(AttachedClusterDataKind::Quorum),
     ]
     .into_iter()

@@ -1,6 +1,6 @@
 //! A console that is attached to a simulated cluster. It has the poller and the views of a real one, and only its sockets are replaced.
 
-use crate::handle::AttachedObserverState;
+use crate::observer_state::AttachedObserverState;
 use crate::poller::ClusterPoller;
 use kafkarium_client::{Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker};
 use kafkarium_faults::CLIENTS;

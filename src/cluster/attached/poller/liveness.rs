@@ -37,6 +37,8 @@ impl ClusterPoller {
 
     /// Notes the time of a response, and that its broker is alive. Any response shows that, even a refusal.
     pub(super) fn on_request_success(&mut self, now_ms: u64, pending: &InFlightClusterPoll) {
+        self.login_error = None;
+
         // The time of a forwarded request includes the election of a controller.
         if matches!(pending.to, DestinationBroker::Coordinator(_)) {
             return;
@@ -83,12 +85,23 @@ impl ClusterPoller {
             _ => {}
         }
 
+        // A login that cannot be renewed is our problem. The data gets old, and the brokers are not dead.
+        let is_of_login =
+            matches!(error.kind, ClientRequestErrorKind::Authentication | ClientRequestErrorKind::NoToken);
+        if is_of_login
+            && !self.responding.is_empty()
+            && pending.broker().is_none_or(|id| self.responding.contains_key(&id))
+        {
+            self.login_error = Some(ClientRequestError::new(error.kind, short_failure_reason(&error.message)));
+            return;
+        }
+
         let has_timed_out = now_ms >= pending.at_ms + pending.timeout_ms;
         let error = ClientRequestError::new(error.kind, short_failure_reason(&error.message));
         match (pending.kind, pending.broker()) {
             // The timeout of an earlier request on the connection ends this one too.
             (AttachedClusterPollKind::Quorum(broker), _) if now_ms >= pending.at_ms + pending.timeout_ms / 2 => {
-                self.on_controller_failure(pending.at_ms, broker);
+                self.on_controller_failure(pending.at_ms, broker, false);
             }
             // It has answered a later request.
             (_, Some(broker))
@@ -142,12 +155,12 @@ impl ClusterPoller {
         self.poll_leaders_now();
     }
 
-    /// A broker has not passed a request from `sent_ms` on to a controller.
-    pub(super) fn on_controller_failure(&mut self, sent_ms: u64, broker: BrokerId) {
+    /// A broker has not passed a request from `sent_ms` on to a controller. `is_denial`: it has answered that there is none.
+    pub(super) fn on_controller_failure(&mut self, sent_ms: u64, broker: BrokerId, is_denial: bool) {
         let healthy = self.healthy_brokers();
         if self.sources.on_controller_failure(sent_ms, broker, &healthy) && !healthy.is_empty() {
             self.deferred_quorum = None;
-            self.remote.on_controller_unreachable();
+            self.remote.on_controller_unreachable(sent_ms, is_denial);
         }
         self.choose_metadata_source();
     }

@@ -8,6 +8,7 @@
 
 mod build;
 mod liveness;
+mod membership;
 mod metadata_source;
 mod poll_kind;
 mod responses;
@@ -166,6 +167,8 @@ pub(super) struct ClusterPoller {
     pub(super) responding: BTreeMap<BrokerId, u64>,
     /// Why no broker answers at the configured addresses.
     pub(super) bootstrap_error: Option<ClientRequestError>,
+    /// Why the last login at a broker that had answered has failed, until a request succeeds.
+    pub(super) login_error: Option<ClientRequestError>,
     /// How many requests were sent.
     pub(super) request_count: u64,
     /// The response time that timeouts allow for, in milliseconds. It starts high, and rises with each timeout.
@@ -198,6 +201,7 @@ impl ClusterPoller {
             unresponsive: BTreeMap::new(),
             responding: BTreeMap::new(),
             bootstrap_error: None,
+            login_error: None,
             request_count: 0,
             slowest_ms: liveness::INITIAL_RESPONSE_TIME_MS,
             slowest_measured_ms: 0,
@@ -505,6 +509,7 @@ impl ClusterPoller {
                 self.base_period_ms(AttachedClusterPollKind::Metadata, view_ms)
             }
             AttachedClusterPollKind::BrokerMetadata(_) => self.per_broker_period_ms(COMPARISON_POLL_MS),
+            AttachedClusterPollKind::FencedBrokers if self.remote.hosts_without_address.is_empty() => 5_000,
             AttachedClusterPollKind::FencedBrokers | AttachedClusterPollKind::BootstrapServer(_) => 30_000,
             AttachedClusterPollKind::EligibleLeaders if self.eligible_leaders_cursor.is_some() => FAST_POLL_MS,
             // Offsets of very many partitions cost it something too.
@@ -567,6 +572,9 @@ impl ClusterPoller {
             AttachedClusterPollKind::Reassignments,
         ];
         kinds.extend(self.address_polls());
+        if !kinds.contains(&AttachedClusterPollKind::FencedBrokers) && !self.removal_candidates().is_empty() {
+            kinds.push(AttachedClusterPollKind::FencedBrokers);
+        }
         kinds.extend(
             self.sources.quorum_brokers(&self.healthy_brokers()).into_iter().map(AttachedClusterPollKind::Quorum),
         );

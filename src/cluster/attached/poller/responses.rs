@@ -1,6 +1,6 @@
 //! Passes the response of each poll to the state of the cluster.
 
-use super::super::remote_state::PolledBroker;
+use super::super::remote_state::{PolledBroker, denies_controller};
 use super::super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST};
 use super::poll_kind::AttachedClusterPollKind;
 use super::{ClusterPoller, GROUPS_TOPIC, InFlightClusterPoll};
@@ -23,7 +23,7 @@ impl ClusterPoller {
         response: &DescribeQuorumResponse,
     ) {
         if !self.remote.is_from_active_controller(response) {
-            return self.on_controller_failure(pending.at_ms, broker);
+            return self.on_controller_failure(pending.at_ms, broker, denies_controller(response));
         }
 
         self.sources.on_controller_response(now_ms, broker);
@@ -85,8 +85,10 @@ impl ClusterPoller {
         let before = Arc::clone(&self.remote.image);
 
         self.bootstrap_error = None;
+        self.remote.silent_brokers = self.unresponsive.keys().copied().collect();
         self.remote.on_metadata(now_ms, from, response, is_full);
         if is_full {
+            self.forget_brokers_without_registry(now_ms);
             self.last_sent_ms.insert(AttachedClusterPollKind::Metadata, now_ms);
         }
         if let Some(quorum) = self.deferred_quorum.take_if(|_| is_full) {
@@ -132,6 +134,7 @@ impl ClusterPoller {
             (_, Response::Metadata(response)) => self.on_metadata(now_ms, pending, response),
             (_, Response::DescribeCluster(response)) => {
                 self.remote.on_describe_cluster(response);
+                self.forget_unregistered_brokers(now_ms, response);
                 self.announce_addresses();
             }
             (AttachedClusterPollKind::HighWatermarks(broker), Response::ListOffsets(response)) => {

@@ -16,6 +16,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
 
+/// How the cluster id of Redpanda begins.
+const REDPANDA_ID_PREFIX: &str = "redpanda.";
+
 /// How a broker's metadata differs from the known one.
 #[derive(Debug, Default)]
 pub(crate) struct MetadataComparison {
@@ -40,8 +43,17 @@ fn is_recreated(known: &TopicImage, reported: &MetadataResponseTopic) -> bool {
     reported.partitions.iter().any(has_lower_epoch) || (1..known.partitions.len()).contains(&reported.partitions.len())
 }
 
+/// Whether a partition has a leader but no ISR, as at Azure Event Hubs.
+fn hides_replicas(reported: &MetadataResponsePartition) -> bool {
+    reported.leader_id.0 >= 0 && reported.isr_nodes.is_empty()
+}
+
 /// A partition from metadata. Fields that only other responses contain keep their known values.
-fn to_partition_state(reported: &MetadataResponsePartition, known: Option<&PartitionState>) -> PartitionState {
+fn to_partition_state(
+    reported: &MetadataResponsePartition,
+    known: Option<&PartitionState>,
+    is_down: impl Fn(BrokerId) -> bool,
+) -> PartitionState {
     let leader = to_broker_id(reported.leader_id);
     let epoch = match known {
         Some(known) if reported.leader_epoch < 0 => known.leader_epoch + i32::from(known.leader != leader),
@@ -50,7 +62,19 @@ fn to_partition_state(reported: &MetadataResponsePartition, known: Option<&Parti
     if let Some(known) = known.filter(|known| epoch < known.leader_epoch) {
         return known.clone();
     }
-    let isr = to_broker_ids(&reported.isr_nodes);
+
+    let mut replicas = to_broker_ids(&reported.replica_nodes);
+    let mut isr = to_broker_ids(&reported.isr_nodes);
+    if let Some(leader) = leader {
+        // A service may name only the leader, which has a replica and is in sync by definition.
+        if hides_replicas(reported) {
+            replicas = vec![leader];
+            isr = vec![leader];
+        }
+        // Kafka takes a broker out of its ISRs when it fences it. Redpanda's ISR always has all replicas (its issue 1928).
+        isr.retain(|broker| *broker == leader || !is_down(*broker));
+    }
+
     let previous =
         |list: fn(&PartitionState) -> &Vec<BrokerId>| known.map(|known| list(known).clone()).unwrap_or_default();
     PartitionState {
@@ -58,7 +82,7 @@ fn to_partition_state(reported: &MetadataResponsePartition, known: Option<&Parti
         last_known_elr: Vec::new(),
         adding: previous(|known| &known.adding),
         removing: previous(|known| &known.removing),
-        replicas: to_broker_ids(&reported.replica_nodes),
+        replicas,
         isr,
         leader,
         leader_epoch: epoch,
@@ -121,7 +145,14 @@ impl PolledClusterState {
             self.updated_brokers.append(&mut self.returning_brokers);
         }
         self.runs_incident = response.cluster_id.as_ref().is_some_and(|id| id.starts_with(CLUSTER_ID_PREFIX));
+        self.is_redpanda = response.cluster_id.as_ref().is_some_and(|id| id.starts_with(REDPANDA_ID_PREFIX));
         self.controller = to_broker_id(response.controller_id);
+
+        if response.topics.iter().flat_map(|topic| &topic.partitions).any(hides_replicas) {
+            self.mark_data_unavailable(AttachedClusterDataKind::Replicas, "the cluster names only leaders", "");
+        } else if is_full {
+            self.mark_data_available(AttachedClusterDataKind::Replicas);
+        }
 
         self.nodes.values_mut().for_each(|node| node.is_listed = false);
         self.nodes.extend(listed_nodes(response));
@@ -153,6 +184,19 @@ impl PolledClusterState {
             };
             self.nodes.insert(id, node);
         }
+        self.update_broker_images();
+    }
+
+    /// Forgets a broker that is no member of the cluster any more.
+    pub(crate) fn forget_broker(&mut self, id: BrokerId) {
+        self.nodes.remove(&id);
+        self.stale_leaderships.remove(&id);
+        self.limits_min_isr.remove(&id);
+        self.replica_logs.remove(&id);
+        self.groups.remove(&id);
+        self.transactions.remove(&id);
+        self.disks.remove(&id);
+        self.failed_log_dirs.remove(&id);
         self.update_broker_images();
     }
 
@@ -208,9 +252,10 @@ impl PolledClusterState {
         reported: &MetadataResponseTopic,
     ) -> Option<TopicImage> {
         let known = self.known_topic(reported).filter(|known| !self.is_new_topic(from, known, reported));
+        let is_down = |broker| !self.is_listed(broker) || (self.is_redpanda && self.silent_brokers.contains(&broker));
         let partition = |reported: &MetadataResponsePartition| {
             let number = reported.partition_index;
-            (number, to_partition_state(reported, known.and_then(|known| known.partitions.get(&number))))
+            (number, to_partition_state(reported, known.and_then(|known| known.partitions.get(&number)), is_down))
         };
         let partitions = reported.partitions.iter().map(partition).collect();
 

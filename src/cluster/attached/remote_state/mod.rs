@@ -15,7 +15,8 @@ mod transactions;
 pub(super) use configs::MIN_ISR;
 pub(super) use groups::{AttachedClusterGroup, DescribedGroupType};
 pub(super) use metadata::MetadataComparison;
-pub(super) use quorum::PolledQuorum;
+use quorum::ControllerOutage;
+pub(super) use quorum::{PolledQuorum, denies_controller};
 
 use super::requests::{DEBUGGING_REPLICA_ID, EARLIEST};
 
@@ -101,6 +102,8 @@ pub(super) struct PolledClusterState {
     pub(super) controller: Option<BrokerId>,
     /// The cluster does not support DescribeQuorum, so it uses ZooKeeper.
     pub(super) is_zookeeper: bool,
+    /// The cluster is Redpanda, whose metadata can list a dead broker as alive and in sync.
+    is_redpanda: bool,
     /// The cluster has reported that it has no client quota.
     pub(super) is_without_quotas: bool,
     replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, PolledReplicaLog>>,
@@ -113,7 +116,9 @@ pub(super) struct PolledClusterState {
     /// When the request for that answer was sent. A delayed answer may describe that moment.
     pub(super) controller_asked_ms: Option<u64>,
     /// None of the brokers that answer reaches a controller.
-    is_controller_unreachable: bool,
+    controller_outage: Option<ControllerOutage>,
+    /// The brokers that do not answer.
+    pub(super) silent_brokers: BTreeSet<BrokerId>,
     pub(super) groups: BTreeMap<BrokerId, BTreeMap<Arc<str>, AttachedClusterGroup>>,
     pub(super) transactions: BTreeMap<BrokerId, BTreeMap<Arc<str>, TransactionalIdSnapshot>>,
     pub(super) disks: BTreeMap<BrokerId, DiskUsage>,
@@ -543,7 +548,8 @@ impl PolledClusterState {
 
     /// Whether the brokers require all of `min.insync.replicas` even of a partition with fewer replicas. During an upgrade only some do.
     pub(super) fn has_unlimited_min_isr(&self) -> bool {
-        !self.limits_min_isr.is_empty() && self.limits_min_isr.values().all(|limits| !limits)
+        let knows_replicas = !self.unavailable.contains_key(&AttachedClusterDataKind::Replicas);
+        knows_replicas && !self.limits_min_isr.is_empty() && self.limits_min_isr.values().all(|limits| !limits)
     }
 
     /// Whether the metadata that counts lists a broker as alive.

@@ -13,6 +13,24 @@ use std::collections::BTreeMap;
 /// A member that has fetched nothing for this long does not take part, in milliseconds (Kafka's `controller.quorum.fetch.timeout.ms` is 2 s).
 const ABSENT_MS: i64 = 6_000;
 
+/// For this long a broker of Kafka can forward requests to a controller that is frozen or cut off, although that one has a successor,
+/// in milliseconds (`request.timeout.ms`).
+const FORWARDING_TIMEOUT_MS: u64 = 30_000;
+
+/// A time in which no broker that answers reaches a controller.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ControllerOutage {
+    since_ms: u64,
+    /// The last request has not timed out: its response has said that the quorum has no leader.
+    is_denial: bool,
+}
+
+/// Whether a response says that the quorum has no leader.
+pub(crate) fn denies_controller(response: &DescribeQuorumResponse) -> bool {
+    let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    response.error_code == 0 && partitions.any(|partition| partition.error_code == 0 && partition.leader_id.0 < 0)
+}
+
 /// A member's position in the metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PolledQuorumMember {
@@ -89,7 +107,7 @@ impl PolledClusterState {
     /// Stores the quorum, received at `now_ms` (`wall_ms` on the wall clock).
     pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
         let hint = "Describe on the cluster shows it";
-        self.is_controller_unreachable = false;
+        self.controller_outage = None;
         if !self.check_success_with_acl(
             AttachedClusterDataKind::Quorum,
             response.error_code,
@@ -135,8 +153,9 @@ impl PolledClusterState {
     }
 
     /// Notes that none of the brokers that answer reaches a controller.
-    pub(crate) fn on_controller_unreachable(&mut self) {
-        self.is_controller_unreachable = true;
+    pub(crate) fn on_controller_unreachable(&mut self, sent_ms: u64, is_denial: bool) {
+        let since_ms = self.controller_outage.map_or(sent_ms, |outage| outage.since_ms);
+        self.controller_outage = Some(ControllerOutage { since_ms, is_denial });
         if let Some(quorum) = &mut self.quorum {
             quorum.leader = None;
             self.mark_all_nodes_updated();
@@ -149,7 +168,21 @@ impl PolledClusterState {
 
     /// Whether no broker reaches a controller. With ZooKeeper, the metadata says so.
     pub(crate) fn lacks_controller(&self) -> bool {
-        self.is_controller_unreachable || self.is_zookeeper && self.controller.is_none()
+        self.controller_outage.is_some() || (self.is_zookeeper && self.controller.is_none())
+    }
+
+    /// Whether there is evidence that the cluster has no controller, beyond requests that have timed out for a short while.
+    pub(crate) fn has_lost_controller(&self, now_ms: u64, is_down: impl Fn(BrokerId) -> bool) -> bool {
+        let Some(outage) = self.controller_outage else { return self.lacks_controller() };
+
+        // Without a description of the quorum, only the brokers are known.
+        let voters: Vec<BrokerId> = match &self.quorum {
+            Some(quorum) => quorum.voters().copied().collect(),
+            None => self.nodes.keys().chain(&self.hosts_without_address).copied().collect(),
+        };
+        let lacks_majority = voters.iter().filter(|id| !is_down(**id)).count() <= voters.len() / 2;
+
+        outage.is_denial || lacks_majority || now_ms >= outage.since_ms + FORWARDING_TIMEOUT_MS
     }
 
     /// A broker's place in the quorum, in the form of its own snapshot.

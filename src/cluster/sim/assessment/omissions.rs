@@ -41,7 +41,11 @@ impl Judge<'_> {
     fn require_node_findings(&mut self, findings: &[Finding]) {
         let is_hosted = self.tolerances.is_hosted;
         let sees_cluster = move |truth: &Truth| is_hosted || truth.brokers().any(|id| truth.is_observable(id));
-        let says_no_controller = has(findings, |problem| matches!(problem, Problem::NoController { .. }));
+        let says_no_controller = has(findings, |problem| match problem {
+            // Timeouts alone prove to an attached console only after 30 s that there is none.
+            Problem::NotObserved(kafkarium_view::AttachedClusterDataKind::Quorum) => !is_hosted,
+            problem => matches!(problem, Problem::NoController { .. }),
+        });
         self.require("missing no_controller", "the quorum", says_no_controller, |truth| {
             truth.controller.is_none() && sees_cluster(truth)
         });

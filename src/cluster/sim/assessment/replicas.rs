@@ -118,6 +118,7 @@ impl Judge<'_> {
                 BrokerState::PowerLost => has_ended(BrokerExit::PowerLost),
                 BrokerState::Crashed { .. } => has_ended(BrokerExit::Crashed),
                 BrokerState::Silent { .. } => !is_hosted && is_silent(truth, id),
+                BrokerState::Unknown => !is_hosted && node.is_dedicated_controller,
             }
         })
     }

@@ -407,6 +407,7 @@ impl ObservedBroker {
             BrokerState::Fenced => "no heartbeat reached the controller".to_owned(),
             BrokerState::Starting if self.host_state == BrokerState::Running => "registers".to_owned(),
             BrokerState::Starting => "reads its log".to_owned(),
+            BrokerState::Unknown => "no controller reports it".to_owned(),
             BrokerState::Running => String::new(),
         }
     }
@@ -449,6 +450,8 @@ impl ObservedBroker {
     /// Its card without the data that is unknown in an attached cluster.
     pub(crate) fn clear_unknown_card_fields(&self, card: BrokerCard) -> BrokerCard {
         BrokerCard {
+            // A client cannot see what a broker does while it starts.
+            cause: if card.state == BrokerState::Starting { "no answer yet".to_owned() } else { card.cause },
             bytes_in_per_s: None,
             bytes_out_per_s: None,
             out_history: Vec::new(),

@@ -112,6 +112,7 @@ impl<'a> QuorumReader<'a> {
         let needed = leader.as_ref().map_or(voters, std::slice::from_ref);
         match &broker.state {
             BrokerState::Suspended => QuorumReachability::Suspended,
+            BrokerState::Unknown => QuorumReachability::Unknown,
             _ if !broker.is_in_quorum() => QuorumReachability::Down,
             _ if self.reachable_voter_count(broker.id, needed) > needed.len() / 2 => QuorumReachability::Majority,
             _ => QuorumReachability::Minority,
@@ -125,6 +126,7 @@ impl<'a> QuorumReader<'a> {
         let is_missing = |broker: &ObservedBroker| match broker.state {
             // An attached console has not asked it yet.
             BrokerState::Starting if self.is_attached => false,
+            BrokerState::Unknown => false,
             _ => self.quorum_reachability(broker, &voters) != QuorumReachability::Majority,
         };
 

@@ -35,7 +35,7 @@ pub(crate) fn describe_process_state(node: NodeName, state: &BrokerState) -> Opt
         BrokerState::Starting => (TimelineKind::BrokerStarting, format!("{node} starts")),
         BrokerState::Stopping => (TimelineKind::BrokerStopped, format!("{node} hands over to stop")),
         // A resumed broker just continues. A start is complete when the controller unfences the broker.
-        BrokerState::Running | BrokerState::Fenced => return None,
+        BrokerState::Running | BrokerState::Fenced | BrokerState::Unknown => return None,
     })
 }
 

@@ -23,6 +23,7 @@ impl Explainer<'_> {
             BrokerState::Suspended => (format!("Why is {name} silent?"), broker.state_event),
             BrokerState::Stopping => (format!("Why is {name} stopping?"), broker.state_event),
             BrokerState::Running => (format!("What is wrong with {name}?"), None),
+            BrokerState::Unknown => (format!("Why is the state of {name} unknown?"), None),
             _ => (format!("Why is {name} down?"), broker.fencing.or(broker.state_event)),
         };
         let mut explanation = self.build_explanation(question, from, None);
@@ -47,6 +48,7 @@ impl Explainer<'_> {
         if explanation.steps.is_empty() && !explanation.truncated {
             let text = match broker.state {
                 BrokerState::Starting => "It has been starting since then.",
+                BrokerState::Unknown => "Only the active controller reports it, and none answers.",
                 _ => "Nothing: it has been up since then, and no fault acts on it.",
             };
             explanation.steps.push(observed_step(broker.since_ms, TimelineEventKind::BrokerUp, text));

@@ -222,7 +222,7 @@ impl<'a> Forecaster<'a> {
 
     fn predict_group_command(&self, command: &GroupCommand) -> Option<PredictedCommandEffect> {
         let (name, topic) = match command {
-            GroupCommand::Reset { name, topic, .. } => (name, Some(topic)),
+            GroupCommand::Reset { name, topic, .. } => (name, Some(topic.as_str())),
             GroupCommand::Delete { name } => (name, None),
             GroupCommand::List | GroupCommand::Describe { .. } => return None,
         };
@@ -237,6 +237,19 @@ impl<'a> Forecaster<'a> {
                 CommandEffectSeverity::Refused,
                 format!("{name} has {}: stop its consumers first.", format_member_count(group.members)),
             );
+        }
+
+        if let Some(partition) = command.partition_to_reset(|topic| self.image.topic_by_name(topic).is_some()) {
+            let topic = self.image.topic_by_name(&partition.topic);
+            return match topic.is_some_and(|topic| topic.partitions.contains_key(&partition.partition)) {
+                true => predicted_effect(
+                    CommandEffectSeverity::Severe,
+                    format!("This sets the committed offset of {name} in {partition}."),
+                ),
+                false => {
+                    predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {partition}."))
+                }
+            };
         }
 
         let committed = |topic: &str| known.and_then(|group| group.committed.get(topic)).copied().unwrap_or(0);

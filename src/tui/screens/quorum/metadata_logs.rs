@@ -323,6 +323,7 @@ fn replica_notes(replica: &QuorumMemberView, quorum: &QuorumView, role: ColorRol
     match replica.reach {
         QuorumReachability::Down => notes.push(("down".to_owned(), ColorRole::Dead)),
         QuorumReachability::Suspended => notes.push(("suspended".to_owned(), ColorRole::Lag)),
+        QuorumReachability::Unknown => return vec![("unknown".to_owned(), ColorRole::Dim)],
         QuorumReachability::Majority | QuorumReachability::Minority => {}
     }
     if let Some(at) = replica.cut_at.filter(|at| *at < replica.log_end) {
@@ -357,6 +358,7 @@ pub(super) fn replica_glyph(replica: &QuorumMemberView) -> (&'static str, ColorR
     match (replica.reach, replica.state) {
         (QuorumReachability::Down, _) => (glyphs::DEAD, ColorRole::Dead, "down"),
         (QuorumReachability::Suspended, _) => (glyphs::HALTED, ColorRole::Lag, "suspended"),
+        (QuorumReachability::Unknown, _) => ("?", ColorRole::Dim, "unknown"),
         (_, QuorumState::Unknown) => (glyphs::STARTING, ColorRole::Lag, "starting"),
         (QuorumReachability::Minority, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Dead, "cut off"),
         (QuorumReachability::Minority, _) if !replica.cut_from.is_empty() => (glyphs::DEAD, ColorRole::Dead, "cut off"),

@@ -131,6 +131,7 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
     match (replica.reach, replica.state) {
         (QuorumReachability::Down | QuorumReachability::Suspended, QuorumState::Leader) => format!("led epoch {epoch}"),
         (QuorumReachability::Down | QuorumReachability::Suspended, _) => "no answer".to_owned(),
+        (QuorumReachability::Unknown, _) => "no controller reports it".to_owned(),
         (_, QuorumState::Unknown) => "reads its log".to_owned(),
         (QuorumReachability::Minority, QuorumState::Leader) => format!("thinks it leads {epoch}, {}", left("resigns")),
         (_, QuorumState::Leader) => {

@@ -175,6 +175,7 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
 
     fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply {
         let now = self.0.now();
+        let current_broker = super::find_current_broker(self.0, &consume.topic);
         let world = &mut self.0.run_mut().world;
         let start = to_start_offset(consume.from, wall_time(now).0);
         let options = ConsumerOptions {
@@ -186,7 +187,8 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
         };
         let inner = AnyConsumer::new(consume, options, || world.rng().uuid().to_string());
         let reader = OneShotConsumer::new(inner, consume.clone(), now, wall_time(now).0);
-        let id = add_client(world, SimClientRole::Command(SimWorkloadClient::Reader(Box::new(reader))));
+        let role = SimClientRole::Command(SimWorkloadClient::Reader(Box::new(reader)));
+        let id = add_client_with_first_broker(world, role, current_broker);
         let Some(SimWorkloadClient::Reader(reader)) = run_until_client_done(self.0, id, ONE_SHOT_TIMEOUT_MS) else {
             return Reply::failed("the reader ended without a result");
         };
@@ -251,7 +253,14 @@ impl SimTimeline {
 
 /// Adds a client. Returns its id.
 fn add_client(world: &mut World, role: SimClientRole) -> SimClientId {
-    let brokers: Vec<BrokerId> = world.broker_ids();
+    add_client_with_first_broker(world, role, None)
+}
+
+/// Adds a client that asks this broker first for metadata, or else the one with the lowest id.
+fn add_client_with_first_broker(world: &mut World, role: SimClientRole, first: Option<BrokerId>) -> SimClientId {
+    let mut brokers: Vec<BrokerId> = world.broker_ids();
+    brokers.sort_by_key(|broker| Some(*broker) != first);
+
     let id = world.next_client_id();
     world.add_client(SimClient::new(id, role, brokers));
     id

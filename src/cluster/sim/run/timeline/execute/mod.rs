@@ -14,10 +14,12 @@ pub(crate) mod tail;
 #[cfg(test)]
 mod tests;
 
+use kafkarium_admin::current_metadata::fetch_current_metadata;
 use kafkarium_client::ClientRequestError;
 use kafkarium_cluster::execute::{ExecutedCommand, execute_undoable};
 use kafkarium_command::limits::SIMULATED_BYTES;
 use kafkarium_command::values::KeyValueArg;
+use kafkarium_engine::controller::image::MetadataImage;
 pub(crate) use query::newest_image;
 use query::{awaits_coordinator, find_coordinator};
 
@@ -207,6 +209,28 @@ fn advance_until(timeline: &mut SimTimeline, milliseconds: u64, condition: impl 
     }
 }
 
+/// Whether a running broker is fenced by the metadata of another one, and not by its own. It is cut off then, and not merely a moment late.
+fn has_outdated_broker(world: &World) -> bool {
+    let running = world.brokers().filter(|(_, node)| node.power == SimProcessState::On);
+    let images: Vec<_> = running.filter_map(|(id, node)| Some((*id, node.broker.as_ref()?.metadata_image()))).collect();
+
+    images.iter().any(|(id, own)| {
+        let is_fenced = |image: &MetadataImage| image.brokers.get(id).is_some_and(|broker| broker.fenced);
+        !is_fenced(own) && images.iter().any(|(_, other)| other.end_offset > own.end_offset && is_fenced(other))
+    })
+}
+
+/// The broker whose metadata of a topic is current, if the one that clients ask first is cut off.
+pub(super) fn find_current_broker(timeline: &SimTimeline, topic: &str) -> Option<BrokerId> {
+    if !has_outdated_broker(timeline.world()) {
+        return None;
+    }
+
+    let mut copy = timeline.clone_without_history();
+    let source = fetch_current_metadata(topic, &mut SimTransport::new(&mut copy)).ok()?.source?;
+    Some(BrokerId(source.node_id.0))
+}
+
 /// Sends requests to simulated brokers, and advances time until they have responded.
 struct SimTransport<'a> {
     timeline: &'a mut SimTimeline,
@@ -276,6 +300,20 @@ impl Transport for SimTransport<'_> {
 
     fn send_best_effort(&mut self, to: DestinationBroker, request: Request) -> Result<Response, ClientRequestError> {
         self.send_with_timeout(to, request, SHORT_TIMEOUT_MS)
+    }
+
+    fn send_to_each(&mut self, brokers: &[BrokerId], request: &Request) -> Vec<(BrokerId, Response)> {
+        if !has_outdated_broker(self.timeline.world()) {
+            return Vec::new();
+        }
+
+        // On a copy, the comparison takes no time of the run, whose numbers lessons have recorded.
+        let mut copy = self.timeline.clone_without_history();
+        let mut transport = SimTransport::new(&mut copy);
+        let send = |broker: &BrokerId| {
+            Some((*broker, transport.send_best_effort(DestinationBroker::Broker(*broker), request.clone()).ok()?))
+        };
+        brokers.iter().filter_map(send).collect()
     }
 
     fn wait_before_retry(&mut self, pause: Duration) -> bool {

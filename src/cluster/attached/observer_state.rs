@@ -1,0 +1,582 @@
+//! [`AttachedObserverState`]: what is known of an attached cluster, which data is requested next, and the views that follow from it.
+//!
+//! Not here: the handle and its task (`handle`), and the requests (`poller`).
+
+use super::consent::ChangeLog;
+use super::faults::InjectedFaults;
+use super::feed::PolledClusterEventEmitter;
+use super::node_command::NodeCommand;
+use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
+use super::remote_state::{MIN_ISR, PolledBroker};
+use kafkarium_admin::permissions::RequiredAcl;
+use kafkarium_base::config::{ClusterConfig, Timing};
+use kafkarium_client::{ClientRequestError, ClientRequestErrorKind};
+use kafkarium_command::ClusterPredicate;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_net::address::format_host_port;
+use kafkarium_net::wall_ms;
+use kafkarium_observer::observation::file::ClusterStateRecording;
+use kafkarium_observer::observation::recorder::ClusterStateRecorder;
+use kafkarium_observer::observation::{AttachedGroupLag, HostEventDescription, ObservedClusterInfo, Observer};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_tasks::WorkloadTasks;
+use kafkarium_view::GroupDetail;
+use kafkarium_view::{
+    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState, HostCapabilities, PartitionName,
+    ReplicaSyncStatus, ReplicaView, TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView,
+    ViewRequest,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The view is old after this long without any response, in milliseconds.
+pub(super) const STALE_MS: u64 = 8_000;
+/// At most this many groups are checked for the users of a topic.
+const GROUPS_MAX: usize = 100;
+
+/// Which data the poller has received so far, and other state that the observer does not hold.
+#[derive(Default)]
+pub(super) struct AttachedClusterPollStatus {
+    /// The connection status that the console shows.
+    pub(super) attached: AttachedClusterStatus,
+    /// The right that would show a part that is missing.
+    pub(super) missing_rights: BTreeMap<AttachedClusterDataKind, RequiredAcl>,
+    /// When a broker last answered.
+    pub(super) last_response_ms: Option<u64>,
+    pub(super) settings: BTreeMap<String, Arc<[TopicConfigRow]>>,
+    /// Groups whose members are known.
+    pub(super) described_groups: BTreeSet<Arc<str>>,
+    /// Those of them whose description is too old for the present.
+    outdated_groups: BTreeSet<Arc<str>>,
+    /// Groups whose committed offsets are known, or that have none.
+    pub(super) groups_with_offsets: BTreeSet<Arc<str>>,
+    /// Every coordinator has listed its groups since groups came into view.
+    pub(super) knows_groups: bool,
+    /// A broker has returned the list of topics.
+    pub(super) knows_topics: bool,
+    /// The cluster runs an incident for a class.
+    pub(super) runs_incident: bool,
+    /// Where clients reach each broker.
+    pub(super) addresses: BTreeMap<BrokerId, String>,
+    /// Every leader of a log in view has returned its log start offset.
+    pub(super) knows_start_offsets: bool,
+    /// The partitions whose offsets are requested.
+    polled_partitions: Vec<PartitionId>,
+    /// The partitions that have left the view, until their offsets have been returned again.
+    outdated_partitions: BTreeSet<PartitionId>,
+    /// The partitions in view whose leader has not returned a high watermark lately.
+    outdated_high_watermarks: BTreeSet<PartitionId>,
+    /// The replicas whose broker answers, and has refused the last request for their log end.
+    refused_log_ends: BTreeSet<(PartitionId, BrokerId)>,
+    /// Topics in view whose log sizes are not known.
+    unsized_topics: BTreeSet<String>,
+    /// How many requests were sent.
+    pub(super) request_count: u64,
+    /// Every broker in the metadata has answered once, or counts as silent.
+    pub(super) is_complete: bool,
+    /// The metadata is that of the best source among the brokers that answer.
+    pub(super) has_compared_brokers: bool,
+    /// Every broker that answers has reported its disks, if it can, and the settings of topics were requested.
+    pub(super) knows_disks: bool,
+    /// The offsets of the partitions in the scope have been requested.
+    pub(super) knows_offsets: bool,
+    /// Since when a partition may be stalled. Its next high watermark decides that.
+    pub(super) unconfirmed_stall_ms: Option<u64>,
+    /// DescribeQuorum has a result, is denied, or keeps timing out.
+    pub(super) knows_quorum: bool,
+    /// No broker that answers reaches a controller, or none answers.
+    pub(super) lacks_controller: bool,
+    pub(super) has_responding_broker: bool,
+    /// A login waits for its token.
+    pub(super) awaits_token: bool,
+    /// Every address has failed: no broker answers there, or none accepts us.
+    pub(super) is_unreachable: bool,
+}
+
+impl AttachedClusterPollStatus {
+    /// Notes whose offsets are no longer requested, and whose are current again. `polled` is sorted.
+    fn note_polled_partitions(&mut self, polled: &[PartitionId], image: &MetadataImage) {
+        let is_polled = |id: &PartitionId| polled.binary_search(id).is_ok();
+        if self.polled_partitions != polled {
+            let before = std::mem::replace(&mut self.polled_partitions, polled.to_vec());
+            self.outdated_partitions.retain(|id| image.partition(*id).is_some());
+            self.outdated_partitions.extend(before.into_iter().filter(|id| !is_polled(id)));
+        }
+        if !self.attached.is_loading && !self.outdated_partitions.is_empty() {
+            polled.iter().for_each(|id| _ = self.outdated_partitions.remove(id));
+        }
+    }
+}
+
+/// The observer, its recorded past, and which data is wanted next.
+pub(super) struct AttachedObserverState {
+    servers: String,
+    pub(super) observer: Observer,
+    recorder: ClusterStateRecorder,
+    pub(super) feed: PolledClusterEventEmitter,
+    pub(super) coverage: AttachedClusterPollStatus,
+    pub(super) scope: AttachedClusterPollScope,
+    pub(super) faults: InjectedFaults,
+    pub(super) change_log: ChangeLog,
+    /// The groups in view are those with the greatest lag.
+    sorts_by_lag: bool,
+    /// The rates of whole topics are in view.
+    shows_topic_rates: bool,
+    /// Everything is counted, in view or not: another program may ask.
+    pub(super) polls_everything: bool,
+    /// All groups are requested until then: the user may delete what they use.
+    pub(super) all_groups_until_ms: u64,
+    /// The group that the previewed command changes: it is polled, however many others there are.
+    pub(super) previewed_group: Option<Arc<str>>,
+    /// Everything in view has to be requested at once.
+    pub(super) needs_refresh: bool,
+    /// Predicates that callers wait for: their data is requested, in view or not.
+    predicates: Vec<AwaitedPredicate>,
+    last_predicate_id: u64,
+}
+
+pub(super) fn build_observer_config(name: &str, bootstrap_servers: String) -> ObservedClusterInfo {
+    let capabilities =
+        HostCapabilities { pause: true, recall: true, refresh: true, sql: true, ..HostCapabilities::default() };
+    ObservedClusterInfo {
+        name: name.to_owned(),
+        bootstrap_servers,
+        can: capabilities,
+        quit_loses: None,
+        utc_offset_s: 0,
+        // The settings that a broker returns replace these.
+        cluster: ClusterConfig::for_timing(Timing::Kafka, "", 1),
+        brokers: Vec::new(),
+    }
+}
+
+impl AttachedObserverState {
+    /// The state before the first response from the cluster at `servers`.
+    pub(super) fn new(name: &str, servers: String, attached: AttachedClusterStatus) -> AttachedObserverState {
+        AttachedObserverState {
+            observer: Observer::for_attached(build_observer_config(name, servers.clone())),
+            servers,
+            recorder: ClusterStateRecorder::default(),
+            feed: PolledClusterEventEmitter::default(),
+            coverage: AttachedClusterPollStatus { attached, ..AttachedClusterPollStatus::default() },
+            scope: AttachedClusterPollScope::default(),
+            faults: InjectedFaults::default(),
+            change_log: ChangeLog::default(),
+            sorts_by_lag: false,
+            shows_topic_rates: false,
+            polls_everything: false,
+            all_groups_until_ms: 0,
+            previewed_group: None,
+            needs_refresh: false,
+            predicates: Vec::new(),
+            last_predicate_id: 0,
+        }
+    }
+
+    /// Applies new responses, and the results of our own loads.
+    pub(super) fn update(&mut self, poller: &mut ClusterPoller, workload: &WorkloadTasks, now_ms: u64) {
+        poller.remote.set_generations(&workload.group_generations());
+        if self.faults.node_command.is_some() {
+            self.refresh_faults(now_ms);
+        }
+        self.feed.report_changes(poller, &mut self.observer, now_ms, wall_ms());
+        if workload.take_throttles_cleared() {
+            let text = "throttles that an earlier move had left are removed".to_owned();
+            self.observer.record_host_event(HostEventDescription {
+                kind: TimelineEventKind::ConfigChanged,
+                text,
+                broker: None,
+                cause: None,
+                is_ongoing: false,
+            });
+        }
+        let deleted = self.observer.take_deleted_topics();
+        if deleted.is_empty() {
+            self.observer.set_ledger_report(workload.ledger_report());
+        }
+        deleted.iter().for_each(|topic| workload.on_topic_deleted(topic));
+        self.change_log.learn_topic_ids(self.observer.metadata_image());
+        self.recorder.record_if_due(&self.observer);
+        self.update_coverage(poller, now_ms);
+    }
+
+    /// Notes which data the poller has received, and which brokers do not answer.
+    pub(super) fn update_coverage(&mut self, poller: &ClusterPoller, now_ms: u64) {
+        let scope = self.compute_poll_scope(now_ms);
+        let remote = &poller.remote;
+        let coverage = &mut self.coverage;
+
+        // The view stays old until a broker that answers again has also returned the metadata.
+        let responses =
+            poller.responding.iter().filter(|(id, _)| !remote.returning_brokers.contains(id)).map(|(_, at_ms)| *at_ms);
+        coverage.last_response_ms = responses.chain(remote.metadata_ms).chain(coverage.last_response_ms).max();
+        coverage.request_count = poller.request_count;
+        coverage.attached.is_loading = !poller.has_polled_scope(&scope);
+        coverage.note_polled_partitions(&scope.partitions, &remote.image);
+        coverage.outdated_high_watermarks = self
+            .observer
+            .partitions_to_poll()
+            .into_iter()
+            .filter(|id| poller.is_high_watermark_outdated(*id, now_ms))
+            .collect();
+        coverage.refused_log_ends = remote
+            .refused_log_ends
+            .iter()
+            .filter(|(_, broker)| poller.responding.contains_key(broker))
+            .copied()
+            .collect();
+        coverage.attached.missing = remote.unavailable.values().cloned().collect();
+        coverage.missing_rights.clone_from(&remote.missing_rights);
+        coverage.attached.silent_from_start = self.feed.unresponsive_from_start.iter().copied().collect();
+        let is_silent = coverage.last_response_ms.is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
+        let errors = if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
+        coverage.attached.is_login_refused =
+            errors.iter().any(|(_, error)| error.kind == ClientRequestErrorKind::Authentication);
+        if !is_silent || !errors.is_empty() || remote.returning_brokers.is_empty() {
+            coverage.attached.connection_errors =
+                errors.into_iter().map(|(address, error)| (address, error.message)).collect();
+        }
+        let is_known = |id: &_| poller.responding.contains_key(id) || poller.unresponsive.contains_key(id);
+        let is_unavailable = |kind| remote.unavailable.contains_key(&kind);
+        coverage.knows_quorum =
+            remote.quorum.is_some() || remote.lacks_controller() || is_unavailable(AttachedClusterDataKind::Quorum);
+        coverage.has_compared_brokers = poller.has_compared_brokers();
+
+        // Only a controller lists reassignments.
+        let knows_reassignments = remote.reassignment_count.is_some()
+            || remote.lacks_controller()
+            || is_unavailable(AttachedClusterDataKind::Reassignments);
+        coverage.is_complete = remote.metadata_ms.is_some()
+            && remote.nodes.keys().all(is_known)
+            && coverage.knows_quorum
+            && coverage.has_compared_brokers
+            && knows_reassignments;
+        coverage.has_responding_broker = !poller.responding.is_empty();
+        coverage.lacks_controller = remote.lacks_controller() || !coverage.has_responding_broker;
+        coverage.attached.is_controller_silent = remote.lacks_controller();
+        coverage.knows_disks |= coverage.is_complete && poller.has_polled_disks_and_settings();
+        coverage.knows_offsets = poller.scope == scope && poller.has_polled_offsets();
+        coverage.unconfirmed_stall_ms = remote.oldest_unconfirmed_stall_ms();
+        coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
+        coverage.settings.clone_from(&remote.settings);
+        let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
+        coverage.described_groups = groups.clone().map(|(name, _)| Arc::clone(name)).collect();
+        let outdated = groups.filter(|(_, group)| group.described_ms.is_some_and(|at_ms| at_ms + STALE_MS < now_ms));
+        coverage.outdated_groups = outdated.map(|(name, _)| Arc::clone(name)).collect();
+        let groups = remote.groups.values().flatten();
+        let groups = groups.filter(|(_, group)| group.offsets_ms.is_some() || !poller.can_fetch_offsets(group.kind));
+        coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
+        coverage.knows_groups = poller.has_listed_all_groups();
+        coverage.knows_topics = remote.metadata_ms.is_some();
+        coverage.runs_incident = remote.runs_incident;
+        if self.polls_everything {
+            let address = |(id, node): (&BrokerId, &PolledBroker)| (*id, format_host_port(&node.host, node.port));
+            coverage.addresses = remote.nodes.iter().map(address).collect();
+            coverage.knows_start_offsets = remote.knows_start_offsets();
+        }
+        coverage.unsized_topics =
+            self.scope.topics.iter().filter(|name| !remote.knows_log_sizes(name)).cloned().collect();
+    }
+
+    /// Polls the data that decides a predicate from now on. Returns an id for `unwatch_predicate`.
+    pub(super) fn watch_predicate(&mut self, predicate: ClusterPredicate) -> u64 {
+        self.last_predicate_id += 1;
+        self.predicates.push(AwaitedPredicate { id: self.last_predicate_id, predicate });
+        // No response has arrived since.
+        self.coverage.attached.is_loading = true;
+        self.last_predicate_id
+    }
+
+    /// Stops polling for a predicate of `watch_predicate`.
+    pub(super) fn unwatch_predicate(&mut self, number: u64) {
+        self.predicates.retain(|watched| watched.id != number);
+    }
+
+    /// The data that is wanted now.
+    pub(super) fn compute_poll_scope(&mut self, now_ms: u64) -> AttachedClusterPollScope {
+        if self.polls_everything {
+            let partitions = self.observer.partition_ids();
+            let groups = Some(self.observer.group_names(usize::MAX));
+            return AttachedClusterPollScope {
+                partitions,
+                groups,
+                quorum: true,
+                predicates: self.predicates.clone(),
+                ..self.scope.clone()
+            };
+        }
+        let mut partitions = self.observer.partitions_to_poll();
+        if now_ms < self.all_groups_until_ms {
+            let mut names = self.observer.group_names(GROUPS_MAX);
+            if let Some(name) = self.previewed_group.as_ref().filter(|name| !names.contains(name)) {
+                names.push(Arc::clone(name));
+                names.sort();
+            }
+            self.scope.groups = Some(names);
+            self.scope.transactions = true;
+        }
+        partitions.extend(
+            self.predicates.iter().filter_map(|watched| self.observer.partition_id(watched.predicate.partition()?)),
+        );
+        partitions.extend(self.faults.restart.iter().flat_map(|restart| &restart.measured_partitions));
+        partitions.sort();
+        partitions.dedup();
+        let mut groups = self.scope.groups.clone();
+        for group in self.predicates.iter().filter_map(|watched| watched.predicate.group()) {
+            let groups = groups.get_or_insert_default();
+            if !groups.iter().any(|known| **known == *group) {
+                groups.push(group.into());
+                groups.sort();
+            }
+        }
+        let offscreen = if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };
+        let offscreen_groups: Vec<Arc<str>> =
+            offscreen.into_iter().filter(|name| !groups.iter().flatten().any(|shown| shown == name)).collect();
+        let ends = match offscreen_groups.is_empty() && !self.shows_topic_rates {
+            true => self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[])),
+            // The greatest lag and the rates of topics follow only from the ends of all logs.
+            false => self.observer.partition_ids(),
+        };
+        AttachedClusterPollScope {
+            partitions,
+            ends,
+            groups,
+            offscreen_groups,
+            predicates: self.predicates.clone(),
+            ..self.scope.clone()
+        }
+    }
+
+    /// The recording up to now.
+    pub(super) fn build_recording(&self) -> ClusterStateRecording {
+        self.recorder.to_recording(&self.observer)
+    }
+
+    /// The present, or the moment of the recording that is wanted.
+    pub(super) fn build_view(&mut self, request: &ViewRequest, now_ms: u64) -> ClusterView {
+        let past = request.at_ms.and_then(|at_ms| self.recorder.view_at(&mut self.observer, request, at_ms));
+        let is_present = past.is_none();
+        let mut view = past.unwrap_or_else(|| {
+            let recorded = self.recorder.range_until_now();
+            ClusterView { recorded, ..self.observer.view(request) }
+        });
+        if is_present {
+            self.record_data_in_view(request, &view);
+            self.mask_outdated_offsets(&mut view);
+        }
+        let summaries = view.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows).map(|group| &mut group.row);
+        self.mask_unknown_group_values(
+            view.groups.iter_mut().flat_map(|groups| &mut groups.rows).chain(summaries),
+            is_present,
+        );
+        if let Some(detail) = view.groups.as_mut().and_then(|groups| groups.detail.as_mut()).filter(|_| is_present) {
+            self.mask_outdated_commits(detail);
+        }
+        if !can_poll_all_ends(&view) {
+            view.rows.rows.iter_mut().filter(|row| row.summary.is_some()).for_each(|row| row.records_per_s = None);
+        }
+        view.topics.iter_mut().for_each(|topics| self.mask_unknown_topic_values(topics));
+        if let Some(xray) = &mut view.partition_detail {
+            // If the cluster does not return `min.insync.replicas`, it counts as 0.
+            let settings = self.coverage.settings.get(&*xray.name.topic);
+            let min_isr = settings.into_iter().flat_map(|settings| settings.iter()).find(|one| one.name == MIN_ISR);
+            let min_isr = min_isr.and_then(|setting| setting.value.as_ref()?.parse::<usize>().ok()).unwrap_or(0);
+            let limit = xray.replicas.len().max(xray.min_isr as usize);
+            xray.min_isr = u32::try_from(min_isr.min(limit)).unwrap_or(0);
+        }
+        let last_response_age_ms =
+            self.coverage.last_response_ms.map(|last_response_ms| now_ms.saturating_sub(last_response_ms));
+        view.host.can.faults = self.faults.node_command.is_some();
+        view.host.attached = Some(AttachedClusterStatus {
+            last_response_age_ms,
+            cuts_links: self.faults.node_command.as_ref().is_some_and(NodeCommand::cuts_links),
+            restart_progress: self.faults.restart.as_ref().and_then(|restart| restart.progress.clone()),
+            fault_prompt: self.faults.prompt().cloned(),
+            ..self.coverage.attached.clone()
+        });
+        view
+    }
+
+    /// Remembers what is in view, so that it is requested.
+    fn record_data_in_view(&mut self, request: &ViewRequest, view: &ClusterView) {
+        let groups = view.groups.as_ref().map(|groups| {
+            let detail = groups.detail.iter().map(|detail| Arc::clone(&detail.name));
+            let names: BTreeSet<Arc<str>> = detail.chain(groups.rows.iter().map(|row| Arc::clone(&row.name))).collect();
+            // Sorted by name: a new order in the view is no reason to ask again.
+            names.into_iter().collect()
+        });
+        let groups = groups.or_else(|| request.pipelines.map(|_| self.observer.group_names(GROUPS_MAX)));
+        let worst =
+            view.group_summaries.as_ref().map(|groups| groups.rows.iter().map(|group| Arc::clone(&group.row.name)));
+        let groups = match (groups, worst) {
+            (None, None) => None,
+            (shown, worst) => {
+                let names: BTreeSet<Arc<str>> =
+                    shown.into_iter().flatten().chain(worst.into_iter().flatten()).collect();
+                Some(names.into_iter().collect())
+            }
+        };
+
+        // An open transaction can be the cause of a lag, and is a finding of its own.
+        let transactions =
+            groups.is_some() || !view.health.lagging.is_empty() || view.health.long_transaction.is_some();
+        self.shows_topic_rates = request.group_summaries.is_some() && can_poll_all_ends(view);
+        self.sorts_by_lag = self.shows_topic_rates || request.groups.as_ref().is_some_and(|request| request.by_lag);
+        let topics = view.topics.iter().flat_map(|topics| {
+            let detail = topics.detail.iter().map(|detail| detail.row.name.to_string());
+            detail.chain(topics.rows.iter().map(|row| row.name.to_string()))
+        });
+        let scope = AttachedClusterPollScope {
+            partitions: Vec::new(),
+            ends: Vec::new(),
+            offscreen_groups: Vec::new(),
+            detail: request.partition_detail.as_ref().and_then(|request| {
+                let named = kafkarium_command::PartitionArg {
+                    topic: request.partition.topic.to_string(),
+                    partition: request.partition.partition,
+                };
+                self.observer.partition_id(&named)
+            }),
+            transactions,
+            groups,
+            topics: topics.collect(),
+            quorum: request.quorum,
+            predicates: Vec::new(),
+        };
+        // What is requested from now on is not answered yet.
+        self.coverage.attached.is_loading |= self.scope != scope;
+        self.scope = scope;
+    }
+
+    /// Removes the offsets that their broker no longer returns, and those of partitions that have come back into view: they are from the
+    /// last time that those were shown.
+    fn mask_outdated_offsets(&self, view: &mut ClusterView) {
+        let image = self.observer.metadata_image();
+        let coverage = &self.coverage;
+        let id_of = |name: &PartitionName| {
+            image.topic_ids.get(&*name.topic).map(|topic| PartitionId::new(*topic, name.partition))
+        };
+        let lacks_high_watermark = |id: PartitionId| {
+            coverage.outdated_partitions.contains(&id) || coverage.outdated_high_watermarks.contains(&id)
+        };
+        let lacks_log_end = |id: PartitionId, broker: BrokerId| {
+            coverage.outdated_partitions.contains(&id) || coverage.refused_log_ends.contains(&(id, broker))
+        };
+
+        for row in &mut view.rows.rows {
+            let Some(id) = id_of(&row.name) else { continue };
+            if lacks_high_watermark(id) {
+                row.high_watermark = None;
+                row.records_per_s = None;
+            }
+            for replica in row.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker)) {
+                *replica = ReplicaView {
+                    role: without_progress(replica.role),
+                    log_end: None,
+                    behind: 0,
+                    to_truncate: 0,
+                    ..*replica
+                };
+            }
+        }
+
+        let of_scene = view.scene.iter_mut().flat_map(|scene| &mut scene.partitions).map(|(partition, _)| partition);
+        for detail in view.partition_detail.as_deref_mut().into_iter().chain(of_scene) {
+            let Some(id) = id_of(&detail.name) else { continue };
+            if lacks_high_watermark(id) {
+                detail.high_watermark = None;
+                detail.records_per_s = None;
+            }
+            for replica in detail.replicas.iter_mut().filter(|replica| lacks_log_end(id, replica.broker)) {
+                replica.role = without_progress(replica.role);
+                replica.log_end = None;
+                replica.behind = 0;
+                replica.diverges_at = None;
+            }
+        }
+    }
+
+    /// Removes the committed offsets of a group that has come back into view. Without a coordinator they stay, beside that mark.
+    fn mask_outdated_commits(&self, detail: &mut GroupDetail) {
+        if detail.state != GroupState::NoCoordinator && self.observer.stale_group_lag(&detail.name).is_some() {
+            for partition in &mut detail.partitions {
+                partition.committed = None;
+                partition.age = None;
+            }
+        }
+    }
+
+    /// Removes unknown values of groups, which would show as zeros.
+    fn mask_unknown_group_values<'a>(&self, rows: impl Iterator<Item = &'a mut GroupRow>, is_present: bool) {
+        let is_denied = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
+        let is_available = !is_denied(AttachedClusterDataKind::Groups) && !is_denied(AttachedClusterDataKind::Offsets);
+        for row in rows {
+            if is_present {
+                let has_offsets = self.coverage.groups_with_offsets.contains(&row.name);
+                let lag = if has_offsets { self.observer.group_lag(&row.name) } else { AttachedGroupLag::Pending };
+                row.lag = if let AttachedGroupLag::Records(records) = lag { Some(records) } else { None };
+                row.stale_lag = self.observer.stale_group_lag(&row.name);
+                if row.state != GroupState::NoCoordinator && self.coverage.outdated_groups.contains(&row.name) {
+                    row.members = None;
+                }
+                row.is_lag_awaited =
+                    lag == AttachedGroupLag::Pending && is_available && row.state != GroupState::NoCoordinator;
+            }
+            row.members = row.members.filter(|_| self.coverage.described_groups.contains(&row.name));
+        }
+    }
+
+    /// Removes unknown values of topics, and adds the settings that the cluster returns.
+    fn mask_unknown_topic_values(&self, topics: &mut TopicListView) {
+        let has_sizes = !self
+            .coverage
+            .attached
+            .missing
+            .iter()
+            .any(|unavailable| unavailable.kind == AttachedClusterDataKind::Sizes);
+        let is_sized = |name: &str| has_sizes && !self.coverage.unsized_topics.contains(name);
+        let details = topics.detail.iter_mut().map(|detail| &mut detail.row);
+        for row in topics.rows.iter_mut().chain(details) {
+            row.bytes = row.bytes.filter(|_| is_sized(&row.name));
+            let settings = self.coverage.settings.get(&*row.name);
+            row.has_settings = settings.is_some();
+            let own = settings.into_iter().flat_map(|settings| settings.iter());
+            let own = own.filter(|setting| setting.set_by == TopicConfigSourceView::Topic).count();
+            row.changed = u32::try_from(own).unwrap_or(u32::MAX);
+        }
+        let all = has_sizes && topics.rows.iter().all(|row| row.bytes.is_some());
+        topics.own.bytes = topics.own.bytes.filter(|_| all);
+        topics.internal.bytes = topics.internal.bytes.filter(|_| all);
+        if let Some(detail) = &mut topics.detail {
+            detail.settings = match self.coverage.settings.get(&*detail.row.name) {
+                Some(settings) => settings.to_vec(),
+                None => Vec::new(),
+            };
+        }
+    }
+}
+
+/// The status of a replica whose log end is too old to show that it fetches.
+fn without_progress(status: ReplicaSyncStatus) -> ReplicaSyncStatus {
+    if status == ReplicaSyncStatus::CatchingUp { ReplicaSyncStatus::OutOfSync } else { status }
+}
+
+/// Whether the ends of all logs can be requested every few seconds. In a larger cluster that would delay the rows in view.
+fn can_poll_all_ends(view: &ClusterView) -> bool {
+    const PARTITIONS_MAX: u32 = 15_000;
+    const BROKERS_MAX: usize = 20;
+    view.totals.partitions <= PARTITIONS_MAX && view.brokers.len() <= BROKERS_MAX
+}
+
+/// The brokers that do not answer, and why.
+fn unresponsive_brokers(poller: &ClusterPoller, servers: &str) -> Vec<(String, ClientRequestError)> {
+    let of_broker = |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::PolledBroker)| {
+        let silence = poller.unresponsive.get(id)?;
+        Some((format!("{}:{}", node.host, node.port), silence.error.clone()))
+    };
+    let mut all: Vec<_> = poller.remote.nodes.iter().filter_map(of_broker).collect();
+    if let Some(reason) = poller.login_error.as_ref().or(poller.bootstrap_error.as_ref()).filter(|_| all.is_empty()) {
+        all.push((servers.to_owned(), reason.clone()));
+    }
+    all
+}

@@ -1,0 +1,308 @@
+//! The rolling restart of an attached cluster.
+//!
+//! Invariant: a broker is stopped only while those before it are back in all their ISRs. Real servers need minutes to catch up, so the
+//! restart waits for as long as it sees progress.
+//!
+//! Not here: the restart of a cluster that kafkarium hosts (`kafkarium_cluster::execute`).
+
+use super::faults::done_on;
+use super::handle::AttachedCluster;
+use super::node_command::NodeAction;
+use super::observer_state::AttachedObserverState;
+use kafkarium_base::format::{format_counted_noun, format_thousands};
+use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric};
+use kafkarium_command::values::join_ids;
+use kafkarium_command::{PartitionArg, Reply};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::time::Duration;
+
+/// A restart fails after this long without progress, in milliseconds.
+const STALL_TIMEOUT_MS: u64 = 600_000;
+/// A lag rises and falls with every fetch, so its lowest values in periods of this length are compared, in milliseconds.
+const LAG_WINDOW_MS: u64 = 60_000;
+/// The lag is measured in at most this many partitions, which keeps the requests for their offsets small.
+const MEASURED_PARTITIONS_MAX: usize = 1_000;
+/// How often the progress is updated.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The state of the restart that is running.
+#[derive(Debug, Default)]
+pub(super) struct RollingRestart {
+    /// What it waits for, while it does.
+    pub(super) progress: Option<String>,
+    /// The partitions whose offsets are requested for the lag.
+    pub(super) measured_partitions: Vec<PartitionId>,
+    is_cancelled: bool,
+}
+
+/// Why a broker is not back yet, from the earliest reason to the last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Backlog {
+    NoResponse,
+    /// The ISRs cannot change, so they prove nothing.
+    NoController,
+    /// It is missing from the ISRs of so many partitions. The lag is in offsets; `None`: it is unknown.
+    OutOfSync {
+        partitions: usize,
+        lag: Option<u64>,
+    },
+}
+
+impl Backlog {
+    fn describe(self, broker: BrokerId) -> String {
+        match self {
+            Backlog::NoResponse => format!("broker {broker} does not answer yet"),
+            Backlog::NoController => format!("no controller confirms the ISRs of broker {broker}"),
+            Backlog::OutOfSync { partitions, lag } => {
+                let isrs = format_counted_noun(partitions, "ISR");
+                let lag = lag.map(|lag| format!(", lag {}", format_thousands(lag.cast_signed()))).unwrap_or_default();
+                format!("broker {broker} is missing from {isrs}{lag}")
+            }
+        }
+    }
+}
+
+/// Decides whether a broker still makes progress: it has joined another ISR, or its lag falls.
+#[derive(Debug)]
+struct ProgressTracker {
+    last_progress_ms: u64,
+    fewest_partitions: usize,
+    window_start_ms: u64,
+    /// The lowest lag in the present window, and in the one before.
+    lowest_lag: Option<u64>,
+    previous_lowest_lag: Option<u64>,
+}
+
+impl ProgressTracker {
+    fn new(now_ms: u64) -> ProgressTracker {
+        ProgressTracker {
+            last_progress_ms: now_ms,
+            fewest_partitions: usize::MAX,
+            window_start_ms: now_ms,
+            lowest_lag: None,
+            previous_lowest_lag: None,
+        }
+    }
+
+    /// Takes a measurement. Returns whether there has been no progress for [`STALL_TIMEOUT_MS`].
+    fn is_stalled(&mut self, now_ms: u64, backlog: Backlog) -> bool {
+        if now_ms >= self.window_start_ms + LAG_WINDOW_MS {
+            self.window_start_ms = now_ms;
+            self.previous_lowest_lag = self.lowest_lag.take().or(self.previous_lowest_lag);
+        }
+
+        if let Backlog::OutOfSync { partitions, lag } = backlog {
+            let has_lower_lag = lag.zip(self.previous_lowest_lag).is_some_and(|(lag, previous)| lag < previous);
+            if has_lower_lag || partitions < self.fewest_partitions {
+                self.last_progress_ms = now_ms;
+            }
+            self.fewest_partitions = self.fewest_partitions.min(partitions);
+            self.lowest_lag = self.lowest_lag.into_iter().chain(lag).min();
+        }
+        now_ms >= self.last_progress_ms + STALL_TIMEOUT_MS
+    }
+}
+
+impl AttachedObserverState {
+    /// The partitions of a broker whose ISR lacks it. A replica that a reassignment is adding was not in sync before the restart either.
+    fn partitions_out_of_sync(&self, broker: BrokerId) -> impl Iterator<Item = PartitionId> {
+        let partitions = self.observer.metadata_image().partitions();
+        partitions.filter_map(move |(id, _, state)| {
+            let is_missing = state.replicas.contains(&broker) && !state.isr.contains(&broker);
+            (is_missing && !state.adding.contains(&broker)).then_some(id)
+        })
+    }
+
+    /// Why a broker is not back; `None`: it is, whatever other replicas are missing.
+    fn backlog(&self, broker: BrokerId) -> Option<Backlog> {
+        let is_fenced = self.observer.metadata_image().brokers.get(&broker).is_some_and(|known| known.fenced);
+        if !self.is_responsive(broker) || is_fenced {
+            return Some(Backlog::NoResponse);
+        }
+        if self.coverage.lacks_controller {
+            return Some(Backlog::NoController);
+        }
+
+        let partitions = self.partitions_out_of_sync(broker).count();
+        let measured = self.partitions_out_of_sync(broker).take(MEASURED_PARTITIONS_MAX);
+        let lag = measured.filter_map(|id| self.replica_lag(id, broker)).reduce(u64::saturating_add);
+        (partitions > 0).then_some(Backlog::OutOfSync { partitions, lag })
+    }
+
+    /// How many offsets a replica is behind its leader.
+    fn replica_lag(&self, id: PartitionId, broker: BrokerId) -> Option<u64> {
+        let topic = self.observer.metadata_image().topics.get(&id.topic)?.name.clone();
+        let partition = PartitionArg { topic, partition: id.partition };
+        let log_end = |on| self.observer.partition_metric(PartitionMetric::LogEndOffset, &partition, on);
+        Some(u64::try_from(log_end(None)? - log_end(Some(broker))?).unwrap_or(0))
+    }
+
+    /// Why the restart may not go on; `None`: it may.
+    fn restart_interruption(&self) -> Option<&'static str> {
+        if self.change_log.is_closed {
+            return Some("kafkarium is ending");
+        }
+        self.faults.restart.as_ref()?.is_cancelled.then_some("it was cancelled")
+    }
+}
+
+impl AttachedCluster {
+    /// Restarts brokers one after the other, each when those before are back in their ISRs. Those that are down come first.
+    pub(super) fn restart(&self, nodes: &[BrokerId]) -> Result<Reply, String> {
+        let mut observed = self.inner.lock_state();
+        if observed.faults.restart.is_some() {
+            return Err("another restart is running: `undo` cancels it".to_owned());
+        }
+        observed.faults.restart = Some(RollingRestart::default());
+        let (mut waiting, down): (Vec<BrokerId>, Vec<BrokerId>) =
+            nodes.iter().partition(|id| observed.is_responsive(**id));
+        drop(observed);
+
+        let result = self.restart_in_turn(down, &mut waiting);
+        self.inner.lock_state().faults.restart = None;
+
+        let command = format!("`restart {}`", join_ids(nodes));
+        match (result, &waiting[..]) {
+            (Ok(()), _) => Ok(done_on(&format!("{command} is done."), nodes)),
+            (Err(reason), []) => Err(format!("{command} has ended early: {reason}")),
+            (Err(reason), waiting) => {
+                Err(format!("{command} has ended early, before broker {}: {reason}", join_ids(waiting)))
+            }
+        }
+    }
+
+    /// Starts the nodes that are `down`, and then restarts the `waiting` ones, each of which it removes when it begins to stop it.
+    fn restart_in_turn(&self, down: Vec<BrokerId>, waiting: &mut Vec<BrokerId>) -> Result<(), String> {
+        let starting = self.starting_nodes();
+        let to_start = down.iter().filter(|node| !starting.contains(node));
+        let actions: Vec<NodeAction> = to_start.map(|node| self.recovery_action(*node)).collect();
+        self.for_each_action(&actions, |action| self.change_process(action))?;
+
+        // While other nodes are down, these may be unable to rejoin. That matters only if a running one is to be stopped.
+        if waiting.is_empty() && !self.downed_nodes().is_empty() {
+            return down.iter().try_for_each(|node| self.wait_for_node(*node, None));
+        }
+
+        let mut restarted = down;
+        self.wait_until_in_sync(&restarted)?;
+        while !waiting.is_empty() {
+            let node = waiting.remove(0);
+            let stopped = self.change_processes(&[NodeAction::Stop(node)]);
+
+            // The user who has left is asked before any further command runs. A cancelled restart leaves no broker down.
+            if self.is_closed() {
+                self.inner.lock_state().faults.interrupted_restart = Some(node);
+                return Err("kafkarium is ending".to_owned());
+            }
+            stopped?;
+            self.change_process(NodeAction::Start(node))?;
+
+            restarted.push(node);
+            self.wait_until_in_sync(&restarted)?;
+        }
+        Ok(())
+    }
+
+    /// Waits until these brokers are in the ISR of each of their partitions.
+    ///
+    /// # Errors
+    /// If the restart is cancelled, or after [`STALL_TIMEOUT_MS`] without progress.
+    fn wait_until_in_sync(&self, brokers: &[BrokerId]) -> Result<(), String> {
+        let first_backlog = |observed: &AttachedObserverState| {
+            brokers.iter().find_map(|broker| Some((*broker, observed.backlog(*broker)?)))
+        };
+        let mut tracker = ProgressTracker::new(self.inner.now_ms());
+        let mut is_confirming = false;
+
+        loop {
+            let mut observed = self.inner.lock_state();
+            if let Some(reason) = observed.restart_interruption() {
+                return Err(reason.to_owned());
+            }
+
+            let backlog = first_backlog(&observed);
+            let out_of_sync = backlog.iter().flat_map(|(broker, _)| observed.partitions_out_of_sync(*broker));
+            let measured_partitions = out_of_sync.take(MEASURED_PARTITIONS_MAX).collect();
+            let progress = backlog.map(|(broker, backlog)| backlog.describe(broker));
+            observed.faults.restart = Some(RollingRestart { progress, measured_partitions, is_cancelled: false });
+            drop(observed);
+
+            match backlog {
+                None if is_confirming || brokers.is_empty() => return Ok(()),
+                // The metadata may be from before the broker has left its ISRs.
+                None => {
+                    self.request_refresh();
+                    self.wait_for_responses();
+                }
+                Some((broker, backlog)) if tracker.is_stalled(self.inner.now_ms(), backlog) => {
+                    let minutes = STALL_TIMEOUT_MS / 60_000;
+                    return Err(format!("after {minutes} minutes without progress, {}", backlog.describe(broker)));
+                }
+                Some(_) => {
+                    self.inner.wait_until(PROGRESS_INTERVAL, |observed| observed.restart_interruption().is_some());
+                }
+            }
+            is_confirming = backlog.is_none();
+        }
+    }
+
+    /// Lets a running restart end before it stops another broker. Returns whether there is one.
+    pub(super) fn cancel_restart(&self) -> bool {
+        let mut observed = self.inner.lock_state();
+        let Some(restart) = &mut observed.faults.restart else { return false };
+        restart.is_cancelled = true;
+        true
+    }
+
+    /// What a running restart waits for.
+    pub fn restart_progress(&self) -> Option<String> {
+        self.inner.lock_state().faults.restart.as_ref()?.progress.clone()
+    }
+
+    /// Starts the broker that a restart had stopped when the user left, which is what that user had asked for. `None`: there is none.
+    pub fn finish_interrupted_restart(&self) -> Option<Reply> {
+        let node = self.inner.lock_state().faults.interrupted_restart.take()?;
+        if !self.downed_nodes().contains(&node) {
+            return None;
+        }
+
+        let started = self.change_process(NodeAction::Start(node));
+        Some(started.map_or_else(Reply::failed, |()| {
+            Reply::success(format!("Broker {node} is started again, because the restart had stopped it."))
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The minute in which a restart gives up, if it measures this backlog every second for an hour.
+    fn minute_of_failure(backlog_at: impl Fn(u64) -> Backlog) -> Option<u64> {
+        let mut tracker = ProgressTracker::new(0);
+        (0..3_600).find(|second| tracker.is_stalled(second * 1_000, backlog_at(*second))).map(|second| second / 60)
+    }
+
+    fn lagging(lag: u64) -> Backlog {
+        Backlog::OutOfSync { partitions: 3, lag: Some(lag) }
+    }
+
+    #[test]
+    fn a_restart_waits_for_as_long_as_the_broker_catches_up() {
+        assert_eq!(minute_of_failure(|second| lagging(10_000 - second)), None);
+        // The first measurement has the log end of the leader from before the restart.
+        assert_eq!(minute_of_failure(|second| lagging(if second == 0 { 0 } else { 10_000 - second })), None);
+        assert_eq!(
+            minute_of_failure(|second| Backlog::OutOfSync { partitions: 99 - second as usize / 500, lag: None }),
+            None
+        );
+    }
+
+    #[test]
+    fn a_restart_fails_after_ten_minutes_without_progress() {
+        assert_eq!(minute_of_failure(|_| Backlog::NoResponse), Some(10));
+        assert_eq!(minute_of_failure(|_| lagging(500)), Some(10));
+        assert_eq!(minute_of_failure(|second| lagging(second + 100 * (second % 10))), Some(10));
+        assert_eq!(minute_of_failure(|second| lagging(10_000 - second.min(290))), Some(15));
+    }
+}
