@@ -4,7 +4,7 @@
 //! Invariants: a partition without a leader is an error, because the copy would lack it. Settings that the target
 //! refuses are left out and reported, and so are those with which the target would change or refuse copied records.
 //!
-//! Not here: records (`client::copying`) and groups (`groups::list_offsets`).
+//! Not here: records (`client::copying`) and groups (`groups::offsets`).
 
 use super::permissions::is_authorization_error;
 use super::topics::{self, EARLIEST, LATEST};

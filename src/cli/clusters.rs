@@ -49,7 +49,7 @@ struct AddSavedClusterArgs {
     /// A client setting, such as security.protocol=SSL; repeat the option for more
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<KeyValueArg>,
-    /// Refuse every command that would change the cluster
+    /// Refuse every command that would change the cluster through this name; -b is not affected
     #[arg(long)]
     read_only: bool,
 }

@@ -52,7 +52,8 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "restart",
         "A rolling restart: each broker stops with a controlled shutdown, starts, and returns to the ISRs that it left before the next one stops. If that \
-         takes more than 30 s, the command warns and continues. Brokers that are down start first.",
+         takes more than 30 s, the command warns and continues. On an attached cluster it waits while the lag falls, fails after ten minutes \
+         without progress, and can be cancelled with `undo`. Brokers that are down start first.",
         &["restart 2", "restart 1 2 3", "restart killed"],
         &["stop", "start"],
     ),
@@ -244,7 +245,12 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["heal"],
         &["undo", "start"],
     ),
-    define_help("undo", "It restores the value before; other faults stay.", &["undo", "undo link cut 1 2"], &["heal"]),
+    define_help(
+        "undo",
+        "It restores the value before; other faults stay. On an attached cluster it cancels a `restart` that is running.",
+        &["undo", "undo link cut 1 2"],
+        &["heal"],
+    ),
     define_help(
         "pause",
         "Every broker stops working until `run`. Connections stay open. Commands that wait for the cluster fail with `paused`.",

@@ -1,12 +1,18 @@
-//! Moves, copies and deletions on a cluster that is attached to as a remote one, also from several processes.
+//! Moves, copies, deletions and logins on a cluster that is attached to as a remote one, also from several processes.
 
-use crate::support::attached::{attach, execute_ok, run_line, view_request};
+use crate::support::attached::{attach, attach_to, execute_ok, run_line, view_request};
 use crate::support::child_process::{ChildProcess, run_with_input};
-use crate::support::{ServerProcess, client_command, eventually, start_live_cluster};
-use kafkarium_attached::{AttachedBackend, ClusterHealth};
+use crate::support::{ServerProcess, client_command, eventually, free_ports, kafkarium_command, start_live_cluster};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use kafkarium_attached::{AttachedBackend, ChangePermission, ClusterHealth};
 use kafkarium_config::options::ClusterOptions;
-use kafkarium_view::ConsoleBackend;
+use kafkarium_tui::headline::cluster_headline;
+use kafkarium_view::{ConsoleBackend, ViewRequest};
+use serde_json::json;
+use std::fs;
 use std::process::Stdio;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 #[test]
 fn a_throttled_move_of_one_process_is_shown_and_cleaned_up_by_another() {
@@ -159,4 +165,61 @@ fn copies_of_different_topics_run_concurrently_and_a_duplicate_is_rejected() {
     let (code, output) = run_binary(&["copy", &from, &to, "--topics", "orders"], "");
     assert!(code == Some(0) && output.contains("150"), "{code:?} {output}");
     topics.iter().for_each(|topic| arrived(topic, 150));
+}
+
+#[test]
+fn the_headline_is_the_same_on_a_screen_without_groups() {
+    let server = ServerProcess::start(&[]);
+    server.ctl("topic create t --partitions 1");
+    server.ctl("produce t --rate 50/s");
+    server.ctl("consume t --group app --name worker --rate 3/s");
+    let mut backend = AttachedBackend::new(&attach_to(&server.bootstrap(), ChangePermission::ReadOnly));
+
+    eventually("the growing lag", || {
+        let headline = cluster_headline(&backend.view(&ViewRequest::default()));
+        headline.to_text().contains("app").then_some(())
+    });
+}
+
+/// An unsigned token that expires in eight seconds.
+fn short_lived_token(subject: &str) -> String {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a clock").as_secs();
+    let claims = json!({"sub": subject, "iat": now - 1, "exp": now + 8});
+    let [header, claims] = [json!({"alg": "none"}), claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string()));
+    format!("{header}.{claims}.")
+}
+
+#[test]
+fn a_slow_token_command_that_returns_new_principals_kills_no_broker() {
+    let plain = free_ports(3);
+    let sasl = free_ports(3);
+    let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{plain},SASL_PLAINTEXT://127.0.0.1:{sasl}");
+    let settings = [&listeners, "sasl.enabled.mechanisms=OAUTHBEARER", "connections.max.reauth.ms=3600000"];
+    let server = ServerProcess::start_at(plain, &settings.map(|setting| ["--set", setting]).concat());
+
+    let path = |name: &str| server.folder().join(name);
+    let read = |name: &str| fs::read_to_string(path(name)).unwrap_or_default();
+    let config = format!(
+        "bootstrap.servers=127.0.0.1:{sasl}\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n\
+         sasl.oauthbearer.token.command=sleep 3; cat token; echo >>calls\n"
+    );
+    fs::write(path("client.properties"), config).expect("written");
+
+    // Each call of the command gets a fresh token with another principal.
+    let wait_for = |what: &str, condition: &dyn Fn() -> bool| {
+        eventually(what, || {
+            fs::write(path("next"), short_lived_token(&format!("app-{}", read("calls").len()))).expect("written");
+            fs::rename(path("next"), path("token")).expect("renamed");
+            condition().then_some(())
+        });
+    };
+    let mut command = kafkarium_command(server.folder());
+    command.args(["attach", "--command-config", "client.properties", "--output", "json"]);
+    let _console =
+        ChildProcess::spawn(command.stdin(Stdio::null()).stdout(fs::File::create(path("events")).expect("a file")));
+
+    wait_for("three renewals", &|| read("calls").len() >= 4);
+    assert!(!read("events").contains("broker_died"), "{}", read("events"));
+    server.ctl("kill 2");
+    wait_for("a real death", &|| read("events").contains("broker_died"));
 }

@@ -9,6 +9,7 @@
 mod support;
 
 mod attached;
+mod attached_consent;
 mod check;
 mod cli;
 mod client_faults;

@@ -1,6 +1,6 @@
 //! Attaches to a cluster of this process as to a remote one.
 
-use super::eventually;
+use super::{TIMEOUT, eventually};
 use kafkarium_attached::{AttachOptions, AttachedBackend, AttachedCluster, ChangePermission};
 use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
 use kafkarium_live::LiveCluster;
@@ -15,11 +15,19 @@ pub fn execute_ok(cluster: &LiveCluster, line: &str) -> String {
 }
 
 pub fn attach(cluster: &LiveCluster, may_change: bool) -> AttachedCluster {
-    attach_with(cluster, if may_change { ChangePermission::Operator } else { ChangePermission::ReadOnly })
+    let permission = if may_change { ChangePermission::Operator } else { ChangePermission::ReadOnly };
+    start_observing(&cluster.bootstrap_servers(), permission)
 }
 
-pub fn attach_with(cluster: &LiveCluster, permission: ChangePermission) -> AttachedCluster {
-    let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
+/// Attaches to the brokers at these addresses, and waits until they have answered.
+pub fn attach_to(servers: &str, permission: ChangePermission) -> AttachedCluster {
+    let cluster = start_observing(servers, permission);
+    assert!(cluster.wait_for_brokers(TIMEOUT), "no broker answers");
+    cluster
+}
+
+fn start_observing(servers: &str, permission: ChangePermission) -> AttachedCluster {
+    let config = ConnectionConfig::plaintext(servers, "test").expect("addresses");
     // More than a real budget, so that the test does not wait.
     let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, permission };
     AttachedCluster::start_observing(options).expect("threads")

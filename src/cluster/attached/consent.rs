@@ -17,7 +17,7 @@ use kafkarium_command::{
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::TopicId;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -391,6 +391,17 @@ impl AttachedCluster {
 }
 
 impl ChangeLog {
+    /// The partitions of the topics that this run has created.
+    pub(super) fn created_partitions(&self, image: &MetadataImage) -> impl Iterator<Item = PartitionId> {
+        let names = self.created.keys().filter(|resource| resource.kind == ResourceKind::Topic);
+        let ids = names.filter_map(|topic| image.topic_ids.get(&topic.name));
+
+        ids.flat_map(|id| {
+            let numbers = image.topics.get(id).into_iter().flat_map(|topic| topic.partitions.keys());
+            numbers.map(|number| PartitionId { topic: *id, partition: *number })
+        })
+    }
+
     /// Notes the ids of created topics whose command has not returned one, such as `produce`.
     pub(super) fn learn_topic_ids(&mut self, image: &MetadataImage) {
         for (topic, created) in self.created.iter_mut().filter(|(resource, _)| resource.kind == ResourceKind::Topic) {

@@ -33,6 +33,8 @@ use std::sync::Arc;
 pub(super) const STALE_MS: u64 = 8_000;
 /// At most this many groups are checked for the users of a topic.
 const GROUPS_MAX: usize = 100;
+/// At most this many partitions are polled because a lesson has created them.
+const LESSON_PARTITIONS_MAX: usize = 300;
 
 /// Which data the poller has received so far, and other state that the observer does not hold.
 #[derive(Default)]
@@ -319,6 +321,9 @@ impl AttachedObserverState {
             self.predicates.iter().filter_map(|watched| self.observer.partition_id(watched.predicate.partition()?)),
         );
         partitions.extend(self.faults.restart.iter().flat_map(|restart| &restart.measured_partitions));
+        // A lesson asks for the log ends of a broker that it has killed, also in a cluster that is too large to poll as a whole.
+        partitions
+            .extend(self.change_log.created_partitions(self.observer.metadata_image()).take(LESSON_PARTITIONS_MAX));
         partitions.sort();
         partitions.dedup();
         let mut groups = self.scope.groups.clone();

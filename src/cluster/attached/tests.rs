@@ -18,6 +18,7 @@ use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::{
     Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, DestinationBroker, OutgoingClientRequest,
 };
+use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_command::timeouts::kafka_default_config;
 use kafkarium_observer::observation::{AttachedGroupLag, ObservedClusterInfo, Observer};
 use kafkarium_protocol::api::ApiKey;
@@ -31,6 +32,16 @@ use kafkarium_view::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// Whose metadata a cluster returns.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Product {
+    Kafka,
+    /// It names leaders, but no replicas.
+    EventHubs,
+    /// Its ISRs always have all replicas.
+    Redpanda,
+}
+
 /// A cluster with a topic. By default it has one partition per broker, with a replica on the next broker.
 struct FakeCluster {
     brokers: i32,
@@ -38,6 +49,7 @@ struct FakeCluster {
     down: BTreeSet<i32>,
     /// Whether the metadata omits brokers that are down, and names other leaders.
     has_failed_over: bool,
+    product: Product,
     ends: BTreeMap<i32, i64>,
     /// The first offset of every log.
     start: i64,
@@ -65,6 +77,7 @@ impl FakeCluster {
             partitions,
             down,
             has_failed_over: false,
+            product: Product::Kafka,
             ends,
             start: 10,
             controller: None,
@@ -118,12 +131,16 @@ impl FakeCluster {
         let isr: Vec<i32> =
             replicas.into_iter().filter(|id| !(self.has_failed_over && self.down.contains(id))).collect();
         let ids = |ids: &[i32]| ids.iter().map(|id| m::BrokerId(*id)).collect();
-        MetadataResponsePartition::default()
+        let reported = MetadataResponsePartition::default()
             .with_partition_index(partition)
             .with_leader_id(m::BrokerId(isr.first().copied().unwrap_or(-1)))
-            .with_leader_epoch(i32::from(is_lost))
-            .with_replica_nodes(ids(&replicas))
-            .with_isr_nodes(ids(&isr))
+            .with_leader_epoch(i32::from(is_lost));
+
+        match self.product {
+            Product::Kafka => reported.with_replica_nodes(ids(&replicas)).with_isr_nodes(ids(&isr)),
+            Product::EventHubs => reported,
+            Product::Redpanda => reported.with_replica_nodes(ids(&replicas)).with_isr_nodes(ids(&replicas)),
+        }
     }
 
     fn metadata(&self) -> Response {
@@ -137,7 +154,9 @@ impl FakeCluster {
             .with_topic_id(uuid::Uuid::from_u128(7))
             .with_partitions((0..self.partitions).map(|partition| self.partition(partition)).collect());
         let brokers = (1..=self.brokers).filter(is_named).map(broker).collect();
-        Response::Metadata(m::MetadataResponse::default().with_brokers(brokers).with_topics(vec![topic]))
+        let cluster_id = (self.product == Product::Redpanda).then(|| StrBytes::from_static_str("redpanda.5e1f"));
+        let response = m::MetadataResponse::default().with_cluster_id(cluster_id);
+        Response::Metadata(response.with_brokers(brokers).with_topics(vec![topic]))
     }
 
     fn offsets(&self, broker: i32, request: &m::ListOffsetsRequest) -> Response {
@@ -370,11 +389,13 @@ fn a_quorum_that_cannot_be_described_has_no_controller() {
 }
 
 #[test]
-fn a_leader_election_implies_a_controller() {
+fn a_controller_is_missing_after_long_timeouts_and_until_an_election() {
     let mut harness = PollerHarness::new(FakeCluster { controller: Some(3), ..FakeCluster::new(3) }, 20);
     harness.advance(3_000);
     harness.cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::RequestTimedOut);
-    harness.advance(12_000);
+    harness.advance(25_000);
+    assert!(harness.view(None).health.no_controller_since_ms.is_none(), "a timeout alone proves nothing so soon");
+    harness.advance(20_000);
     assert!(harness.view(None).health.no_controller_since_ms.is_some());
     harness.cluster.down.insert(2);
     harness.cluster.has_failed_over = true;
@@ -384,6 +405,56 @@ fn a_leader_election_implies_a_controller() {
         view.totals.no_leader == 0 && view.health.no_controller_since_ms.is_none(),
         "a controller has run an election"
     );
+}
+
+#[test]
+fn leaders_without_replicas_are_no_problem() {
+    let mut harness = PollerHarness::new(FakeCluster { product: Product::EventHubs, ..FakeCluster::new(3) }, 20);
+    harness.advance(15_000);
+
+    let view = harness.view(None);
+    assert_eq!((view.totals.no_leader, view.totals.missing_copy), (0, 0));
+    assert!(view.rows.rows.iter().all(|row| row.severity == PartitionSeverity::Healthy), "{:?}", view.rows.rows);
+    assert!(harness.poller.remote.unavailable.contains_key(&AttachedClusterDataKind::Replicas));
+}
+
+#[test]
+fn a_dead_broker_is_out_of_sync_also_if_the_isr_names_it() {
+    let under_replicated = |harness: &PollerHarness| harness.observer.cluster_metric(ClusterMetric::UnderReplicated);
+
+    for has_failed_over in [false, true] {
+        let mut harness = PollerHarness::new(FakeCluster { product: Product::Redpanda, ..FakeCluster::new(3) }, 20);
+        harness.advance(3_000);
+        assert_eq!(harness.view(None).totals.all_in_sync, 3);
+
+        harness.cluster.down.insert(2);
+        harness.cluster.has_failed_over = has_failed_over;
+        harness.advance(15_000);
+        assert_eq!(under_replicated(&harness), Some(if has_failed_over { 2 } else { 1 }));
+
+        harness.cluster.down.clear();
+        harness.advance(15_000);
+        assert_eq!(under_replicated(&harness), Some(0));
+    }
+}
+
+#[test]
+fn a_broker_without_replicas_is_forgotten_and_one_with_replicas_stays_down() {
+    // The replicas are on the brokers 1, 2 and 3.
+    let mut harness = PollerHarness::new(FakeCluster::with_partitions(4, 2), 20);
+    harness.advance(3_000);
+    harness.cluster.down.extend([3, 4]);
+    harness.cluster.has_failed_over = true;
+    let shown = |harness: &mut PollerHarness| Vec::from_iter(harness.view(None).brokers.iter().map(|card| card.id.0));
+
+    harness.advance(10_000);
+    assert_eq!(shown(&mut harness), [1, 2, 3, 4], "it may only be restarting");
+    harness.advance(60_000);
+    assert_eq!(shown(&mut harness), [1, 2, 3]);
+
+    harness.cluster.down.remove(&4);
+    harness.advance(15_000);
+    assert_eq!(shown(&mut harness), [1, 2, 3, 4]);
 }
 
 #[test]

@@ -49,7 +49,11 @@ pub(super) fn starting_headline(shown: ShownFinding<'_>, count: usize, first: Op
         return new_headline("NO CONTROLLER", fit_sentences(subject, &further, None));
     }
 
-    let further = ["Logs are read, then a controller is elected.", "Clients can connect already."].map(plain_span);
+    // Only our own brokers accept connections before they serve them.
+    let mut further = vec![plain_span("Logs are read, then a controller is elected.")];
+    if view.host.attached.is_none() {
+        further.push(plain_span("Clients can connect already."));
+    }
     new_headline("STARTING", fit_sentences(subject, &further, None))
 }
 

@@ -24,7 +24,9 @@ SETTINGS["leader.imbalance.check.interval.seconds"] = 86_400
 def play(bootstrap, environment, report):
     """Plays the chosen lessons and tells of each."""
     command = f"'{NODES}' {{verb}} {{id}} {{peer}}"
-    words = [NODES, "run", KAFKARIUM, "play", "--check", "--attached", "-b", bootstrap, "--node-command", command, *report.chosen]
+    # The cluster is this test's own, so the lessons may also change its internal topics.
+    options = ["--check", "--attached", "--operate", "-b", bootstrap, "--node-command", command]
+    words = [NODES, "run", KAFKARIUM, "play", *options, *report.chosen]
     process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, env=environment)
     name, said, is_whole = None, [], False
     for line in process.stdout:

@@ -125,6 +125,14 @@ def both(value):
     return {"hosted": value, "attached": value}
 
 
+def rules_hold():
+    """Runs the unit tests of the rules, which have metrics that are absent or disappear."""
+    tested = subprocess.run(["promtool", "test", "rules", "alerts_test.yml"], cwd=ROOT / "contrib/prometheus", capture_output=True, text=True, check=False)
+    equal(tested.stdout + tested.stderr, 0, tested.returncode)
+
+
+report.run("absent-metrics", rules_hold)
+
 with ExitStack() as stack:
     world = World(stack)
 

@@ -3,6 +3,7 @@
 mod files;
 mod habits;
 mod node_command;
+mod node_command_exits;
 mod stories;
 mod teaching;
 mod waits;

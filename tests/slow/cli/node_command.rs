@@ -23,7 +23,7 @@ fn node_command(server: &ServerProcess, placeholders: &str) -> String {
 }
 
 #[test]
-fn status_names_a_zombie_whichever_broker_comes_first() {
+fn no_command_believes_a_zombie_whichever_broker_comes_first() {
     let server = ServerProcess::start(&["--dedicated-controllers", "1"]);
     server.ctl("topic create t --assignment 1:2:3");
     server.ctl("wait isr t-0 = 1,2,3 --within 60s");
@@ -35,6 +35,18 @@ fn status_names_a_zombie_whichever_broker_comes_first() {
         for part in ["broker 1: fenced, but it answers", " 1 under-replicated", "zombie: Broker 1"] {
             assert_contains(&text, part);
         }
+    }
+
+    // Only the successor has this record.
+    let zombie_first = server.bootstrap();
+    let successor = format!("127.0.0.1:{}", server.port(2));
+    assert_eq!(run_with_stdin(server.folder(), &["produce", "t", "-b", &successor], "acknowledged\n").0, Some(0));
+    let run = |words: &[&str]| run_with_stdin(server.folder(), &[words, &["-b", &zombie_first]].concat(), "").1;
+
+    assert_contains(&run(&["consume", "t"]), "acknowledged");
+    assert_contains(&server.ctl("consume t"), "acknowledged");
+    for text in [run(&["topics", "describe", "t-0"]), server.ctl("topic describe t-0")] {
+        assert_contains(&text, "leader 2");
     }
 }
 

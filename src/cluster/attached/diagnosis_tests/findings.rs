@@ -51,6 +51,9 @@ fn a_wiped_last_replica_needs_an_unclean_election() {
 fn brokers_that_answer_without_a_quorum_are_not_healthy() {
     let mut simulation = observe(&["topic create t --assignment 1:2:3", "link cut 1 2,3\nlink cut 2 3"]);
     simulation.run_for(9_000);
+    // Timeouts alone do not show a client that there is no controller.
+    assert_eq!(simulation.answers().map(|answer| answer.chip), ["NO CONTROLLER", "QUORUM UNKNOWN"]);
+    simulation.run_for(30_000);
     assert_headlines(&mut simulation, "NO CONTROLLER", "voters");
     simulation.execute("heal");
     simulation.run_for(12_000);

@@ -98,11 +98,11 @@ impl<'a> QuorumReader<'a> {
         }
     }
 
-    /// How many voters a broker can reach, itself included if it votes.
+    /// How many voters a broker can reach, itself included if it votes. One whose state is unknown does not count as missing.
     fn reachable_voter_count(&self, from: BrokerId, voters: &[BrokerId]) -> usize {
-        let is_reachable = |voter: BrokerId| {
-            self.brokers.get(voter).is_some_and(ObservedBroker::is_in_quorum) && !self.io.is_link_silent(from, voter)
-        };
+        let may_run = |broker: &ObservedBroker| broker.is_in_quorum() || broker.state == BrokerState::Unknown;
+        let is_reachable =
+            |voter: BrokerId| self.brokers.get(voter).is_some_and(may_run) && !self.io.is_link_silent(from, voter);
         voters.iter().filter(|voter| **voter == from || is_reachable(**voter)).count()
     }
 

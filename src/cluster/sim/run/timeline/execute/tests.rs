@@ -37,6 +37,46 @@ const SETUP: &str = "topic create orders --partitions 1 --replicas 3 --config mi
     wait isr orders-0 = 1,2,3 --within 10s\n";
 
 #[test]
+fn a_reset_skips_one_record_of_one_partition() {
+    run_script(
+        1,
+        "topic create t --partitions 2 --replicas 3
+        produce t --partition 0 --count 50
+        produce t --partition 1 --count 50
+        ! group reset g t --to +1 --execute => has none in t
+        group reset g t --to 40 --execute
+        group reset g t-1 --to +1
+        expect lag g = 20
+        group reset g t-1 --to +1 --execute
+        expect committed g t-0 = 40
+        expect committed g t-1 = 41
+        group reset g t --partition 0 --to +99 --execute
+        expect committed g t-0 = 50
+        group reset g t --to -10 --execute
+        expect lag g = 20
+        ! group reset g t-2 --to +1 => 2 partitions",
+    );
+}
+
+#[test]
+fn describe_and_consume_do_not_believe_a_replaced_leader() {
+    for zombie in 1..=3 {
+        let [second, third] = [1, 2].map(|step| (zombie + step - 1) % 3 + 1);
+        let script = format!(
+            "topic create t --assignment {zombie}:{second}:{third}
+            wait isr t-0 = 1,2,3 --within 10s
+            link cut {zombie} {second},{third}
+            wait leader t-0 = {second} --within 20s
+            pass 1s
+            produce t --value acknowledged --acks all
+            topic describe t-0 => leader {second}
+            consume t => acknowledged"
+        );
+        run_script(1, &script);
+    }
+}
+
+#[test]
 #[ignore = "slow"]
 fn records_are_written_and_read_by_hand() {
     run_script(
