@@ -284,12 +284,13 @@ mod tests {
     use std::collections::BTreeMap;
 
     /// The arguments whose number is no quantity, and those with a range of their own.
-    const WITHOUT_LIMIT: [&str; 21] = [
+    const WITHOUT_LIMIT: [&str; 22] = [
         // Ids, offsets and seeds.
         "chaos --seed",
         "consume --from",
         "consume --partition",
         "disk corrupt --offset",
+        "group reset --partition",
         "group reset --to",
         "message delay N",
         "message deliver N",

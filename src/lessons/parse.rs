@@ -589,7 +589,7 @@ mod tests {
         assert!(parse_error("```kafkarium\nsleep 1s\n```\n").ends_with("did you mean `run`?"));
         assert_eq!(
             parse_error("---\ntitle: a\nteaches: b\ncolour: red\n---\n"),
-            "a.md:4: `colour` is not a field of the header: title, teaches, level, needs, dedicated-controllers, racks, timing, set, seed, vary, \
+            "a.md:4: `colour` is not a field of the header: title, teaches, level, needs, dedicated-controllers, racks, timing, set, at-most, seed, vary, \
              checks, live, secure"
         );
         let message = parse_error(&format!("{HEADER}```kafkarium\nrun 1s\nkil 2\n```\n"));

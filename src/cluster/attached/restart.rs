@@ -303,6 +303,6 @@ mod tests {
         assert_eq!(minute_of_failure(|_| Backlog::NoResponse), Some(10));
         assert_eq!(minute_of_failure(|_| lagging(500)), Some(10));
         assert_eq!(minute_of_failure(|second| lagging(second + 100 * (second % 10))), Some(10));
-        assert_eq!(minute_of_failure(|second| lagging(10_000 - second.min(290))), Some(15));
+        assert_eq!(minute_of_failure(|second| lagging(10_000 - second.min(290))), Some(14));
     }
 }

@@ -420,22 +420,18 @@ fn leaders_without_replicas_are_no_problem() {
 
 #[test]
 fn a_dead_broker_is_out_of_sync_also_if_the_isr_names_it() {
-    let under_replicated = |harness: &PollerHarness| harness.observer.cluster_metric(ClusterMetric::UnderReplicated);
-
-    for has_failed_over in [false, true] {
-        let mut harness = PollerHarness::new(FakeCluster { product: Product::Redpanda, ..FakeCluster::new(3) }, 20);
-        harness.advance(3_000);
-        assert_eq!(harness.view(None).totals.all_in_sync, 3);
-
-        harness.cluster.down.insert(2);
+    let mut harness = PollerHarness::new(FakeCluster { product: Product::Redpanda, ..FakeCluster::new(3) }, 20);
+    let mut under_replicated = |down: &[i32], has_failed_over: bool| {
+        harness.cluster.down = down.iter().copied().collect();
         harness.cluster.has_failed_over = has_failed_over;
         harness.advance(15_000);
-        assert_eq!(under_replicated(&harness), Some(if has_failed_over { 2 } else { 1 }));
+        harness.observer.cluster_metric(ClusterMetric::UnderReplicated)
+    };
 
-        harness.cluster.down.clear();
-        harness.advance(15_000);
-        assert_eq!(under_replicated(&harness), Some(0));
-    }
+    assert_eq!(under_replicated(&[], false), Some(0));
+    assert_eq!(under_replicated(&[2], false), Some(1), "it still leads its other partition");
+    assert_eq!(under_replicated(&[], false), Some(0));
+    assert_eq!(under_replicated(&[2], true), Some(2));
 }
 
 #[test]

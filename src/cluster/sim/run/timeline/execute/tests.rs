@@ -54,7 +54,7 @@ fn a_reset_skips_one_record_of_one_partition() {
         expect committed g t-0 = 50
         group reset g t --to -10 --execute
         expect lag g = 20
-        ! group reset g t-2 --to +1 => 2 partitions",
+        ! group reset g t-2 --to +1 => there is no partition t-2",
     );
 }
 
@@ -67,8 +67,9 @@ fn describe_and_consume_do_not_believe_a_replaced_leader() {
             wait isr t-0 = 1,2,3 --within 10s
             link cut {zombie} {second},{third}
             wait leader t-0 = {second} --within 20s
-            pass 1s
+            link cut {zombie} clients
             produce t --value acknowledged --acks all
+            link heal {zombie} clients
             topic describe t-0 => leader {second}
             consume t => acknowledged"
         );
