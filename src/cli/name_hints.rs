@@ -46,7 +46,12 @@ pub(super) fn names_in(command: &Command) -> Vec<UsedName<'_>> {
             partitions.iter().map(|partition| UsedName::Topic(&partition.topic)).collect()
         }
         Command::Group(GroupCommand::Describe { name } | GroupCommand::Delete { name }) => vec![UsedName::Group(name)],
-        Command::Group(GroupCommand::Reset { name, topic, .. }) => vec![UsedName::Topic(topic), UsedName::Group(name)],
+        Command::Group(GroupCommand::Reset { name, topic, partition, .. }) => {
+            // The argument may name a partition.
+            let of_partition =
+                topic.rsplit_once('-').filter(|(_, number)| partition.is_none() && number.parse::<u32>().is_ok());
+            vec![UsedName::Topic(of_partition.map_or(topic, |(topic, _)| topic)), UsedName::Group(name)]
+        }
         _ => Vec::new(),
     }
 }

@@ -178,6 +178,15 @@ fn the_clean_up_names_and_removes_what_was_created_also_by_the_way() {
 }
 
 #[test]
+fn the_settings_of_a_topic_are_deleted_before_it_because_kafka_can_keep_them() {
+    let server = ServerProcess::start(&[]);
+    let (code, text) = play(&server, "topic create t --set retention.ms=3000", &[]);
+
+    assert_eq!(code, Some(0), "{text}");
+    assert_contains(&server.ctl("requests"), "IncrementalAlterConfigs");
+}
+
+#[test]
 fn a_name_that_another_client_takes_during_the_lesson_is_not_the_lessons() {
     let server = ServerProcess::start(&[]);
     server.ctl("topic create theirs --partitions 1");

@@ -107,10 +107,27 @@ impl AttachedCluster {
             ResourceKind::Topic => {
                 // A load that still has records to send would create the topic again.
                 self.inner.workload.on_topic_deleted(&name);
+                self.delete_topic_settings(&name);
                 self.delete(&Command::Topic(TopicCommand::Delete { name }))
             }
             ResourceKind::Group => self.remove_group(resource, details),
             ResourceKind::TransactionalId => self.end_transaction(name),
+        }
+    }
+
+    /// Deletes the settings of a topic that is about to be deleted, if the cluster allows that.
+    ///
+    /// A broker of Kafka 4.3.1 that replays a topic's settings and its deletion at a start keeps the settings, and applies them to the
+    /// next topic of that name. A lesson's retention of seconds must not reach somebody else's records.
+    fn delete_topic_settings(&self, name: &str) {
+        let entity = ConfigResourceArg::Topic(name.to_owned());
+        let describe = Command::Config(ConfigCommand::Describe { entity: entity.clone(), all: false });
+        let Reply::Done { data, .. } = self.execute_permitted(&describe) else { return };
+
+        let own = data.as_array().into_iter().flatten().filter(|setting| setting["source"] == "topic");
+        let delete: Vec<String> = own.filter_map(|setting| Some(setting["name"].as_str()?.to_owned())).collect();
+        if !delete.is_empty() {
+            self.execute_permitted(&Command::Config(ConfigCommand::Alter { entity, set: Vec::new(), delete }));
         }
     }
 
