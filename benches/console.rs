@@ -78,6 +78,33 @@ fn frame_of_each_screen(bencher: Bencher<'_, '_>, screen: Screen) {
     bencher.bench_local(|| draw_console(&model, &model.view, &model.theme, model.area, &mut buffer));
 }
 
+/// The view and the frame of a simulated cluster with this many topics, half as many groups, and names as long as a company's. The
+/// aim is that ten times as many cost at most half as much more.
+#[divan::bench(args = [Screen::Cluster, Screen::Groups, Screen::Topics], consts = [240, 2_400])]
+fn view_and_frame_of_a_company<const TOPICS: usize>(bencher: Bencher<'_, '_>, screen: Screen) {
+    let mut stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
+    for number in 0..TOPICS {
+        let topic = format!("com.example.prod.eu-west-1.team-{}.entity-{number}.created.v1", number % 12);
+        let mut lines = vec![format!("topic create {topic} --partitions 1 --replicas 1")];
+        lines.extend(
+            (number % 2 == 0).then(|| format!("group reset {topic}-projector {topic} --to earliest --execute")),
+        );
+        for line in lines {
+            assert!(stage.execute(parse_line(&line).expect("a command")).is_success(), "{line}");
+        }
+    }
+
+    let commands = commands::palette_commands(stage.command_docs()).into();
+    let mut model = Model::new(Theme::new(ThemeName::Dark), commands, Rect::new(0, 0, 160, 45));
+    model.screen = screen;
+    let mut buffer = Buffer::empty(model.area);
+    bencher.bench_local(|| {
+        let view = stage.view(&model.view_request());
+        update(&mut model, Msg::View(view));
+        draw_console(&model, &model.view, &model.theme, model.area, &mut buffer);
+    });
+}
+
 /// The messages screen with as many records as it keeps.
 #[divan::bench]
 fn frame_of_two_thousand_messages(bencher: Bencher<'_, '_>) {

@@ -48,6 +48,10 @@ pub trait CommandCompletionSource {
     fn partition_candidates(&self, prefix: &str) -> Vec<CompletionCandidate>;
     /// Consumer groups with this prefix.
     fn group_candidates(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    /// The loads that run.
+    fn load_candidates(&self) -> Vec<CompletionCandidate>;
+    /// The background consumers that run.
+    fn consumer_candidates(&self) -> Vec<CompletionCandidate>;
     /// Transactional ids with this prefix.
     fn transactional_id_candidates(&self, prefix: &str) -> Vec<CompletionCandidate>;
     /// Kafka's settings with this prefix: `retention.ms`.
@@ -130,10 +134,9 @@ fn complete_last_argument(
         && let Some(flag) = flags().find(|argument| argument.get_long() == Some(&flag))
         && flag.get_action().takes_values()
     {
-        let name = argument_placeholder(flag);
         return (
             format!("--{}", flag.get_long().unwrap_or_default()),
-            argument_candidates(&name, flag, &[], typed, names),
+            argument_candidates(verb, flag, &[], typed, names),
         );
     }
     // Positional words typed so far; a flag ends the words of BROKER and CONDITION.
@@ -152,7 +155,7 @@ fn complete_last_argument(
         Some(argument) => {
             let name = argument_placeholder(argument);
             let typed_words = if takes_many(argument) { &typed_words[index..] } else { &typed_words };
-            let values = argument_candidates(&name, argument, typed_words, typed, names);
+            let values = argument_candidates(verb, argument, typed_words, typed, names);
             (name, values)
         }
         None => (String::new(), Vec::new()),
@@ -171,18 +174,40 @@ fn is_group_metric(word: &str) -> bool {
     GroupMetric::NAMES.iter().any(|(known, _)| *known == word)
 }
 
+/// The quotas of clients that Kafka has.
+pub const QUOTA_KEYS: [&str; 5] = [
+    "producer_byte_rate",
+    "consumer_byte_rate",
+    "request_percentage",
+    "controller_mutation_rate",
+    "connection_creation_rate",
+];
+
 const COMPARISONS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
 
 /// The candidates for an argument, after those of its words that are typed already.
 fn argument_candidates(
-    name: &str,
+    verb: &clap::Command,
     argument: &clap::Arg,
     typed_words: &[&str],
     typed: &str,
     names: &dyn CommandCompletionSource,
 ) -> Vec<CompletionCandidate> {
     let words = |words: &[&str]| words.iter().map(|word| plain_candidate(word)).collect::<Vec<_>>();
-    match (name, typed_words) {
+    let possible_values = argument.get_possible_values();
+    if !possible_values.is_empty() {
+        return possible_values.iter().map(|value| plain_candidate(value.get_name())).collect();
+    }
+
+    // Some placeholders mean different things in different commands.
+    let is_quota = verb.get_arguments().any(|other| other.get_long() == Some("client"));
+    match (argument_placeholder(argument).as_str(), typed_words) {
+        ("KEY" | "KEY=NUMBER", _) if is_quota => words(&QUOTA_KEYS),
+        ("CONDITION", _) if argument.get_long() == Some("where") => Vec::new(),
+        ("KEY" | "KEY=VALUE", _) if matches!(argument.get_long(), Some("key" | "header")) => Vec::new(),
+        ("NAME", _) if verb.get_name() == "theme" => words(&["dark", "light", "high-contrast", "mono"]),
+        ("NAME", _) if verb.get_name() == "stop" => names.load_candidates(),
+        ("READER", _) if argument.is_positional() => names.consumer_candidates(),
         ("BROKER", []) => {
             let mut values = names.broker_candidates();
             values.extend(words(&["leader", "follower", "controller", "coordinator", "rack", "killed"]));
@@ -195,7 +220,7 @@ fn argument_candidates(
             names.partition_candidates(typed)
         }
         ("BROKER", [first, ..]) if first.starts_with(char::is_alphabetic) && !first.starts_with("broker") => Vec::new(),
-        ("BROKER" | "ID" | "IDS", _) => names.broker_candidates(),
+        ("BROKER" | "BROKERS" | "IDS", _) => names.broker_candidates(),
         ("BUG", _) => MutantArg::names().map(plain_candidate).collect(),
         ("LINK", _) => {
             let mut values = names.broker_candidates();
@@ -207,7 +232,11 @@ fn argument_candidates(
         ("MESSAGE", [_]) => words(&["of"]),
         ("MESSAGE", [_, "of"]) => ApiKey::iter().map(|key| plain_candidate(&format!("{key:?}"))).collect(),
         ("API", _) if argument.is_required_set() => injectable_apis().map(|api| plain_candidate(api.name())).collect(),
-        ("ERROR", _) => ErrorCode::ALL.iter().map(|error| plain_candidate(error.name())).collect(),
+        ("ERROR", _) => ErrorCode::ALL
+            .iter()
+            .filter(|error| **error != ErrorCode::None)
+            .map(|error| plain_candidate(error.name()))
+            .collect(),
         ("ENTITY", []) => words(&["topic", "group", "broker", "brokers", "client-metrics"]),
         ("ENTITY", ["topic"]) => names.topic_candidates(typed),
         ("ENTITY", ["group"]) => names.group_candidates(typed),
@@ -225,10 +254,7 @@ fn argument_candidates(
         ("ACKS", _) => words(&["all", "1", "0"]),
         ("WHERE", _) => words(&["earliest", "latest"]),
         ("SPEED", _) => words(&["1", "0.5", "0.25", "0.1"]),
-        ("NAME", _) if argument.get_id() == "name" && argument.is_positional() => {
-            words(&["dark", "light", "high-contrast", "mono"])
-        }
-        _ => argument.get_possible_values().iter().map(|value| plain_candidate(value.get_name())).collect(),
+        _ => Vec::new(),
     }
 }
 
@@ -288,6 +314,12 @@ mod tests {
         fn group_candidates(&self, prefix: &str) -> Vec<CompletionCandidate> {
             vec![plain_candidate("orders-app")].into_iter().filter(|group| group.text.starts_with(prefix)).collect()
         }
+        fn load_candidates(&self) -> Vec<CompletionCandidate> {
+            vec![plain_candidate("demo")]
+        }
+        fn consumer_candidates(&self) -> Vec<CompletionCandidate> {
+            vec![plain_candidate("orders-app-1")]
+        }
         fn transactional_id_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
             vec![plain_candidate("transfers")]
         }
@@ -343,6 +375,22 @@ mod tests {
         assert_eq!(texts("acl list group o"), ["orders-app"]);
         assert_eq!(texts("mouse o"), ["on", "off"]);
         assert_eq!(texts("theme hi"), ["high-contrast"]);
+    }
+
+    #[test]
+    fn only_values_that_fit_an_argument_are_offered() {
+        assert_eq!(texts("produce stop "), ["demo"]);
+        assert_eq!(texts("consume pause "), ["orders-app-1"]);
+        assert_eq!(
+            texts("quota remove c"),
+            ["consumer_byte_rate", "controller_mutation_rate", "connection_creation_rate"]
+        );
+        assert!(!texts("fail Produce ").contains(&"NONE".to_owned()));
+        for line in
+            ["save ", "user add ", "produce orders --header ", "quota list --client ", "consume orders --where "]
+        {
+            assert_eq!(texts(line), Vec::<String>::new(), "{line}");
+        }
     }
 
     #[test]

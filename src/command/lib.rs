@@ -47,7 +47,7 @@ pub mod values;
 pub use access::{AclCommand, QuotaCommand, ScramUserCommand};
 pub use broker_selector::{BrokerSelector, CoordinatorLookup, choose_coordinator, resolve_selector};
 pub use common_flags::add_common_flags;
-pub use completion::{CommandCompletionSource, CompletionCandidate, LineCompletion, complete};
+pub use completion::{CommandCompletionSource, CompletionCandidate, LineCompletion, QUOTA_KEYS, complete};
 pub use console::{ClientLibrary, ConsoleCommand, PartitionSortArg};
 pub use consume::{AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand};
 pub use display::quote_word;

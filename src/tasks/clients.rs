@@ -10,6 +10,7 @@ use kafkarium_client::consumer::ConsumerOptions;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceRecordsCommandArgs, Reply};
 use kafkarium_schemas::KeyOrValue;
+use kafkarium_view::OwnClient;
 use kafkarium_view::inventory::WorkloadInventory;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
 use kafkarium_workload::commands::{
@@ -36,6 +37,15 @@ impl WorkloadTasks {
             readers.values().filter(|reader| reader.is_running()).filter_map(|reader| reader.command.clone());
         let audit = lock_ignoring_poison(&self.shared.ledger).audit.get_or_insert_default().clone();
         WorkloadInventory { producers: producers.collect(), consumers: consumers.collect(), audit }
+    }
+
+    /// The loads and consumers that run.
+    pub fn own_clients(&self) -> Vec<OwnClient> {
+        let loads = lock_ignoring_poison(&self.loads);
+        let loads = loads.iter().filter(|(_, load)| load.is_running()).map(|(name, _)| OwnClient::load(name));
+        let consumers = lock_ignoring_poison(&self.shared.consumers);
+        let consumers = consumers.iter().filter(|(_, consumer)| consumer.is_running());
+        loads.chain(consumers.map(|(name, consumer)| OwnClient::consumer(name, consumer.group()))).collect()
     }
 
     /// Pauses or resumes a background consumer, if it runs. Without `rate`, it reads as fast as at its start.

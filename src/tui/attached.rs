@@ -13,7 +13,6 @@ use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::pluralize;
 use crate::overlays::Dialog;
-use crate::overlays::form::TopicFormKind;
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
 use crate::screen::Screen;
 use crate::theme::{ColorRole, Theme};
@@ -66,19 +65,9 @@ pub(crate) fn format_data_age(attached: &AttachedClusterStatus) -> String {
 
 /// The number of brokers, and the key for a refresh, as much as fits.
 pub(crate) fn draw_refresh_hint(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
-    let theme = pen.theme;
     let brokers = format!("{}   ", pluralize(view.brokers.len() as u64, "broker"));
-    for brokers in [brokers.as_str(), ""] {
-        let pieces = [
-            styled(brokers, theme.fg(ColorRole::Dim)),
-            styled("r", theme.bold(ColorRole::Focus)),
-            styled(" asks again  ", theme.fg(ColorRole::Dim)),
-        ];
-        if from + styled_width(&pieces) <= until {
-            pen.draw_styled_right(from, until, y, &pieces);
-            return;
-        }
-    }
+    let x = pen.draw_keys_right(from, until.saturating_sub(2), y, &[("r", "asks again")]);
+    pen.draw_styled_right(from, x, y, &[styled(brokers, pen.theme.fg(ColorRole::Dim))]);
 }
 
 /// The parts of the data that a screen shows, the most important first.
@@ -146,15 +135,15 @@ pub(crate) fn draw_status_row(pen: &mut Pen<'_>, model: &Model, view: &ClusterVi
     };
 
     let theme = pen.theme;
-    let mut pieces = vec![
+    let pieces = [
         styled(format!("{} restart waits: ", glyphs::STARTING), theme.fg(ColorRole::Lag)),
         styled(format!("{progress}  "), theme.fg(ColorRole::Text)),
     ];
-    pieces.extend(theme.styled_key_hint("u", " cancel"));
 
     // It takes the place of the ledger.
     pen.draw_repeated_glyph(frame.area.x, y, frame.area.width, " ", theme.fg(ColorRole::Text));
-    pen.draw_styled(frame.area.x + 1, y, frame.area.width.saturating_sub(2), &pieces);
+    let x = pen.draw_styled(frame.area.x + 1, y, frame.area.width.saturating_sub(2), &pieces);
+    pen.draw_keys(x, y, frame.area.right().saturating_sub(x), &[("u", "cancel")]);
 }
 
 fn draw_missing_data_row(
@@ -188,9 +177,7 @@ fn draw_missing_data_row(
 pub(crate) fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let may_change = view.host.attached.as_ref().is_some_and(|attached| attached.may_change);
     let can = model.overlays.iter().any(|overlay| match overlay {
-        Dialog::Form(form) => form.kind != TopicFormKind::Consume,
-        Dialog::GroupReset(_) => true,
-        Dialog::Fault(form) => form.changes_cluster(),
+        Dialog::Form(form) => form.changes_cluster(),
         Dialog::Confirm(_) | Dialog::Menu(_) | Dialog::Palette(_) => true,
         _ => false,
     });

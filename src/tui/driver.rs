@@ -95,6 +95,11 @@ impl ConsoleModelDriver {
     pub fn on_input(&mut self, backend: &mut impl ConsoleBackend, msg: Msg, now: Duration) {
         self.pending_change = ViewChangeLevel::State;
         self.has_input = true;
+
+        // A key that is typed ahead acts on the screen that the keys before it have opened, although no frame has shown it yet.
+        if self.last_request.as_ref().is_some_and(|request| *request != self.model.view_request()) {
+            self.refresh_view(backend);
+        }
         self.dispatch_message(backend, Msg::Tick(whole_millis(now)));
         self.dispatch_message(backend, msg);
     }
@@ -126,9 +131,6 @@ impl ConsoleModelDriver {
         match execute_on_backend(backend, cmd) {
             CmdDispatchOutcome::Handled(msg) => return msg,
             CmdDispatchOutcome::Unhandled(cmd) => match cmd {
-                Cmd::OpenTail(topic, from) => {
-                    self.replace_tail_subscription(Some(backend.open_tail(&topic, from)), backend)
-                }
                 Cmd::Read(request) => self.replace_tail_subscription(Some(backend.open_tail_reader(&request)), backend),
                 Cmd::CloseTail | Cmd::StopReading => self.replace_tail_subscription(None, backend),
                 cmd => self.outbox.push(cmd),
@@ -180,10 +182,11 @@ impl ConsoleModelDriver {
             self.pending_change = ViewChangeLevel::State;
         }
 
-        // Toasts and the label of a pressed key expire with a tick.
-        let before_tick = (self.model.toasts.len(), self.model.pressed_key);
+        // Notices expire with a tick.
+        let notices = |model: &Model| (model.toasts.len(), model.pressed_key, model.pending_confirm.is_some());
+        let before_tick = notices(&self.model);
         self.dispatch_message(backend, Msg::Tick(whole_millis(now)));
-        if (self.model.toasts.len(), self.model.pressed_key) != before_tick {
+        if notices(&self.model) != before_tick {
             self.pending_change = ViewChangeLevel::State;
         }
     }

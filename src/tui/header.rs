@@ -4,24 +4,26 @@
 //!  kafkarium  local · 3 brokers   y localhost:9092–9094    2 faults  u undo   ● LIVE  12:04:31.520
 //!  1 Cluster  2 Partition  4 Groups  5 Topics  7 Faults  9 Learn  ? more
 //! ```
-//! Invariants: every tab has its name, and the open one is always shown. Active faults are shown at every width. Drawing and
-//! clicks use the same layout ([`layout_tabs`]).
+//! Invariants: the tabs are the same on every screen of one width, and the place of `? more` shows the open one if it has none. Active
+//! faults are shown at every width.
 
 use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::Model;
 use super::numbers::{format_cluster_time, format_count, pluralize};
 use super::pen::{Pen, StyledText, styled, styled_width, width};
+use super::regions::Target;
 use super::screen::Screen;
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use super::{attached, glyphs};
 use kafkarium_view::{ClusterView, LessonView, SimulationInfo, ViewTimeMode};
 use ratatui::layout::Rect;
 
-/// A tab: its screen, its first column, and its text.
+/// A tab with its text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct ScreenTab {
+    /// The screen that a click opens.
     screen: Screen,
-    x: u16,
+    is_open: bool,
     text: String,
 }
 
@@ -79,44 +81,32 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<Sc
     let mut available = frame.area.width;
     if frame.tabs == frame.header {
         let badges =
-            [faults_badge(view, &model.theme, false), attached::access_mode_badge(view, &model.theme, frame)].concat();
+            [faults_badge(view, &model.theme), attached::access_mode_badge(view, &model.theme, frame)].concat();
         let time = width(&format_header_time(view, frame)) + width(&clock_badge(model, view).0);
         available = available.saturating_sub(time + styled_width(&badges) + 1);
     }
     let label = |screen: Screen| format!(" {} {} ", screen.tab_key(), screen.name());
     let cells = |screens: &[Screen]| screens.iter().map(|screen| width(screen.name()) + 4).sum::<u16>();
     let mut screens = TAB_PRIORITY;
-    screens.sort_by_key(|screen| {
-        (*screen != model.screen, view.host.attached.is_some() && !attached::supports_screen(view, *screen))
-    });
-    let fits = |count: &usize| {
-        cells(&screens[..*count]) + if *count < screens.len() { width(MORE_TAB) } else { 0 } <= available
-    };
-    let count = (1..=screens.len()).rev().find(fits);
-    let (shown, hidden) = screens.split_at_mut(count.unwrap_or(1));
-    shown.sort();
-    let next = hidden.iter().min_by_key(|screen| (**screen < model.screen, **screen)).filter(|_| count.is_some());
-    let texts =
-        shown.iter().map(|screen| (*screen, label(*screen))).chain(next.map(|screen| (*screen, MORE_TAB.to_owned())));
-    let mut x = frame.area.x;
-    let tab = |(screen, text): (Screen, String)| {
-        let tab = ScreenTab { screen, x, text };
-        x += width(&tab.text);
-        tab
-    };
-    texts.map(tab).collect()
-}
+    screens.sort_by_key(|screen| view.host.attached.is_some() && !attached::supports_screen(view, *screen));
 
-/// The key of the tab at a cell.
-pub(crate) fn tab_key_at(
-    model: &Model,
-    view: &ClusterView,
-    frame: ScreenLayout,
-    (x, y): (u16, u16),
-) -> Option<&'static str> {
-    let tabs = layout_tabs(model, view, frame);
-    let is_there = |tab: &&ScreenTab| y == frame.tabs && (tab.x..tab.x + width(&tab.text)).contains(&x);
-    tabs.iter().find(is_there).map(|tab| tab.screen.tab_key())
+    // The last place has room for any of the screens without a tab.
+    let fits = |count: &usize| {
+        let last_place = screens[*count..].iter().map(|screen| cells(&[*screen]).max(width(MORE_TAB))).max();
+        cells(&screens[..*count]) + last_place.unwrap_or(0) <= available
+    };
+    let count = (0..=screens.len()).rev().find(fits).unwrap_or(0);
+    let (shown, hidden) = screens.split_at_mut(count);
+    shown.sort();
+
+    let tab = |screen: &Screen| ScreenTab { screen: *screen, is_open: *screen == model.screen, text: label(*screen) };
+    let mut tabs: Vec<ScreenTab> = shown.iter().map(tab).collect();
+    if let Some(next) = hidden.iter().min_by_key(|screen| (**screen <= model.screen, **screen)) {
+        let is_open = hidden.contains(&model.screen);
+        let text = if is_open { label(model.screen) } else { MORE_TAB.to_owned() };
+        tabs.push(ScreenTab { screen: *next, is_open, text });
+    }
+    tabs
 }
 
 /// Draws the rows.
@@ -129,12 +119,14 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let mut at = x;
     for tab in layout_tabs(model, view, frame) {
         let style = match tab.screen {
-            screen if screen == model.screen => theme.badge_style(ColorRole::Focus),
+            _ if tab.is_open => theme.badge_style(ColorRole::Focus),
             // The lesson's tab is bright, so that the user finds the way back.
             Screen::Learn if view.lesson.is_some() => theme.bold(ColorRole::Focus),
             _ => theme.fg(ColorRole::Dim),
         };
-        at = pen.draw_text(tab.x, frame.tabs, width(&tab.text), &tab.text, style);
+        let area = Rect { x: at, y: frame.tabs, width: width(&tab.text), height: 1 };
+        at = pen.draw_text(area.x, area.y, area.width, &tab.text, style);
+        pen.record(area, || Target::ScreenKey(tab.screen.tab_key()));
     }
     if frame.tabs != frame.header {
         let brand = pen.draw_text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
@@ -144,11 +136,14 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let mut right = pen.draw_text_right(at, end, y, &format_header_time(view, frame), theme.bold(ColorRole::Text));
     right = pen.draw_text_right(at, right, y, &chip, theme.badge_style(role)).saturating_sub(1);
     let has_key = (frame.width >= WidthBreakpoint::Medium || frame.tabs != frame.header) && model.past.is_none();
-    let full = faults_badge(view, theme, has_key);
-    let bare = faults_badge(view, theme, false);
-    if let Some(chip) = [&full, &bare].into_iter().find(|chip| at + styled_width(chip) <= right) {
-        right = pen.draw_styled_right(at, right, y, chip);
-    } else if let Some(chip) = bare.first() {
+    let badge = faults_badge(view, theme);
+    let undo = [("u", "undo")];
+    if !badge.is_empty() && has_key && at + styled_width(&badge) + pen.keys_width(&undo) + 2 <= right {
+        right = pen.draw_keys_right(at, right - 2, y, &undo);
+    }
+    if at + styled_width(&badge) <= right {
+        right = pen.draw_styled_right(at, right, y, &badge);
+    } else if let Some(chip) = badge.first() {
         // Without a gap it always has room.
         right = pen.draw_styled_right(at, right + 1, y, std::slice::from_ref(chip));
     }
@@ -171,18 +166,13 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     }
 }
 
-/// `2 faults u undo `: nothing while there are none.
-fn faults_badge(view: &ClusterView, theme: &Theme, has_key: bool) -> Vec<StyledText<'static>> {
+/// `2 faults `: nothing while there are none.
+fn faults_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
     if view.faults.is_empty() {
         return Vec::new();
     }
     let text = pluralize(view.faults.len() as u64, "fault");
-    let mut chip = vec![styled(format!(" {text} "), theme.badge_style(ColorRole::Lag))];
-    if has_key {
-        chip.extend(theme.styled_key_hint(" u", " undo "));
-    }
-    chip.push(styled(" ", theme.fg(ColorRole::Dim)));
-    chip
+    vec![styled(format!(" {text} "), theme.badge_style(ColorRole::Lag)), styled(" ", theme.fg(ColorRole::Dim))]
 }
 
 /// Details of the simulated cluster, as many as fit.
@@ -244,6 +234,11 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
         pieces.push(styled("  ", theme.fg(ColorRole::Dim)));
         if from + styled_width(&pieces) <= until {
             pen.draw_styled(from, y, until - from, &pieces);
+            let x = from + if host.is_empty() { 0 } else { width(host) + 3 };
+            pen.record_key(
+                Rect { x, y, width: if servers.is_empty() { 0 } else { width(servers) + 2 }, height: 1 },
+                "y",
+            );
             return;
         }
     }

@@ -102,6 +102,8 @@ pub struct KeyBinding {
     pub requirement: KeyBindingRequirement,
     /// Its entry in the hint row.
     pub hint: Option<KeyHint>,
+    /// When `x` lists it among the actions on the selection.
+    pub is_in_menu: fn(&Model) -> bool,
     /// The commands of the language that it runs.
     pub commands: &'static [&'static str],
     /// It changes or queries the present cluster, so it is refused in the past.
@@ -127,6 +129,7 @@ pub(crate) const fn help_only_binding(keys: &'static str, help: &'static str) ->
         group: HelpSection::Screen,
         requirement: KeyBindingRequirement::Nothing,
         hint: None,
+        is_in_menu: |_| false,
         commands: &[],
         is_present_only: false,
         is_override: false,
@@ -142,6 +145,11 @@ pub(crate) const fn hint_only_binding(
     label: fn(&Model) -> &'static str,
 ) -> KeyBinding {
     help_only_binding(keys, "").with_hint(position, keys, label)
+}
+
+/// A label that is shown only while its key works.
+pub(crate) fn label_if(works: bool, label: &'static str) -> &'static str {
+    if works { label } else { "" }
 }
 
 /// Space in the hint row, with its effect on the clock.
@@ -164,6 +172,15 @@ impl KeyBinding {
         label: fn(&Model) -> &'static str,
     ) -> KeyBinding {
         KeyBinding { hint: Some(KeyHint { position, keys, label }), ..self }
+    }
+
+    /// Lists it among the actions of `x`.
+    pub(crate) const fn in_menu(self) -> KeyBinding {
+        self.in_menu_if(|_| true)
+    }
+
+    pub(crate) const fn in_menu_if(self, is_in_menu: fn(&Model) -> bool) -> KeyBinding {
+        KeyBinding { is_in_menu, ..self }
     }
 
     /// With the commands that it stands for.

@@ -5,10 +5,10 @@
 //! Invariants: a screen binds a key once, and a shared key only if its row says so (`KeyBinding::overriding_global`). Most
 //! lower-case keys only read, and most upper-case keys change something.
 //!
-//! Not here: keys in text fields and dialogs (the last row of a dialog lists them).
+//! Not here: keys in text fields and dialogs (`text_input`, `overlays`).
 
 use super::key_binding::{HelpSection, KeyAction, KeyBinding, KeyBindingRequirement, help_only_binding, key_binding};
-use super::list::SelectionMove;
+use super::list::{SelectionMove, input};
 use super::msg::Cmd;
 use super::screen::Screen;
 use super::screens::ScreenSpec;
@@ -38,7 +38,9 @@ const SHARED: &[KeyBinding] = &[
     help_only_binding("/", "filter this list").in_help_section(HelpSection::Everywhere).with_commands(&["filter"]),
     global_binding("? F1", "this help", actions::open_help).with_commands(&["help"]),
     global_binding("w", "explain the headline or row", actions::open_explanation),
-    help_only_binding("x", "all actions").in_help_section(HelpSection::Everywhere),
+    global_binding("x", "all actions", changes::open_actions)
+        .with_requirement(KeyBindingRequirement::Cluster)
+        .live_only(),
     global_binding("r", "refresh", |_| vec![Cmd::Refresh]).with_requirement(KeyBindingRequirement::Refresh),
     global_binding("y", "copy the bootstrap servers", actions::copy_bootstrap_servers).with_commands(&["copy"]),
     global_binding("Ctrl-S", "save a screenshot (SVG)", actions::take_screenshot).with_commands(&["screenshot"]),
@@ -107,6 +109,10 @@ const MOVES: [(&str, SelectionMove); 8] = [
     ("G", SelectionMove::Last),
 ];
 
+/// Sorts the list that has the focus.
+pub(crate) const SORT: KeyBinding = key_binding("s", "sort by the next column", input::sort_by_next_column);
+/// Reverses its order.
+pub(crate) const REVERSE: KeyBinding = key_binding("I", "reverse the order", input::reverse_order);
 /// Kills the selected broker.
 pub const KILL: KeyBinding = key_binding("K", "kill −9", changes::kill_selected_broker)
     .with_requirement(KeyBindingRequirement::Faults)
@@ -131,17 +137,20 @@ pub(crate) const POWER_LOSS: KeyBinding = key_binding("O", "power loss", changes
 pub(crate) const CUT: KeyBinding = key_binding("X", "cut a link, both ways", changes::open_cut_link_menu)
     .with_requirement(KeyBindingRequirement::Faults)
     .with_commands(&["link cut"])
-    .live_only();
+    .live_only()
+    .in_menu();
 /// Opens the form of a record.
 pub(crate) const PRODUCE: KeyBinding = key_binding("p", "produce", actions::open_produce_form)
     .with_requirement(KeyBindingRequirement::Change)
     .with_commands(&["produce"])
-    .live_only();
+    .live_only()
+    .in_menu();
 /// Opens the form of a consumer.
 pub(crate) const CONSUME: KeyBinding = key_binding("c", "consume", actions::open_consume_form)
     .with_requirement(KeyBindingRequirement::Cluster)
     .with_commands(&["consume"])
-    .live_only();
+    .live_only()
+    .in_menu();
 /// Opens the form of a topic.
 pub(crate) const NEW_TOPIC: KeyBinding = key_binding("n", "new topic", actions::open_new_topic_form)
     .with_requirement(KeyBindingRequirement::Change)
@@ -172,6 +181,14 @@ const NAMED_KEYS: [(KeyCode, &str); 11] = [
 pub fn key_for_name(name: &str) -> Option<KeyCode> {
     let named = NAMED_KEYS.into_iter().chain([(KeyCode::Char(' '), "Space")]).find(|(_, known)| *known == name);
     named.map(|(code, _)| code).or_else(|| name.parse().ok().map(KeyCode::Char))
+}
+
+/// The key press that has this name in the tables, with its modifier.
+pub(crate) fn key_event_for_name(name: &str) -> Option<KeyEvent> {
+    let modifiers = [("Ctrl-", KeyModifiers::CONTROL), ("Alt-", KeyModifiers::ALT), ("⇧", KeyModifiers::SHIFT)];
+    let with_modifier = modifiers.into_iter().find_map(|(prefix, held)| Some((name.strip_prefix(prefix)?, held)));
+    let (name, held) = with_modifier.unwrap_or((name, KeyModifiers::NONE));
+    Some(KeyEvent::new(key_for_name(name)?, held))
 }
 
 /// The name of a key press in the tables; `None`: no table has it.
@@ -264,9 +281,7 @@ mod tests {
             for (row, keys) in described.filter(|(row, _)| !row.is_screen_handled) {
                 let is_bound = |word: &str| list_move_for_key(word).is_some() || find_binding(spec, word).is_some();
                 for word in key_names(keys) {
-                    // A narrow row writes `hjkl` for four of them.
-                    let is_bound = is_bound(word) || word.chars().all(|letter| is_bound(&letter.to_string()));
-                    assert!(is_bound, "{}: {word} of “{}” does nothing", spec.name, row.help);
+                    assert!(is_bound(word), "{}: {word} of “{}” does nothing", spec.name, row.help);
                 }
             }
         }

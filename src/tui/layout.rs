@@ -4,7 +4,7 @@
 //! Each part is always at the same place.
 //!
 //! ```text
-//! header │ (tabs) │ headline │ (ledger) │ body │ timeline │ (message) │ hints
+//! header │ (tabs) │ headline │ (ledger) │ body │ timeline │ (notices) │ key bar
 //! ```
 
 use ratatui::layout::Rect;
@@ -70,7 +70,7 @@ pub enum TimelineHeight {
     Least,
 }
 
-/// The layout around every screen: header, headline, body, timeline and hints.
+/// The layout around every screen: header, headline, body, timeline and key bar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ScreenLayout {
     pub area: Rect,
@@ -89,9 +89,9 @@ pub struct ScreenLayout {
     /// The area of the screen.
     pub body: Rect,
     pub timeline: Rect,
-    /// The rows of a message; none without one.
+    /// The rows of the notices; none without any.
     pub message: Rect,
-    /// Row of the hints.
+    /// Row of the key bar.
     pub hints: u16,
     /// Whether this is the view beside a lesson: larger, with fewer elements.
     pub is_lesson_view: bool,
@@ -167,7 +167,13 @@ const EVENT_ROWS_FROM: u16 = 24;
 const HISTORY_ROWS_FROM: u16 = 50;
 
 impl ScreenLayout {
-    /// The same with rows for a message. They come from the timeline, which keeps its axis if `keeps_axis`, and then from the body.
+    /// The area for dialogs. It leaves out the notices, which have the reply to a form that stays open.
+    pub(crate) fn dialog_area(self) -> Rect {
+        let y = self.header + 1;
+        Rect { y, height: self.message.y.saturating_sub(y), ..self.area }
+    }
+
+    /// The same with rows for notices. They come from the timeline, which keeps its axis if `keeps_axis`, and then from the body.
     #[must_use]
     pub(crate) fn with_message_rows(self, rows: u16, keeps_axis: bool) -> ScreenLayout {
         let from_timeline = rows.min(self.timeline.height.saturating_sub(keeps_axis.into()));

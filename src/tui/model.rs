@@ -5,7 +5,9 @@
 use super::headline;
 use super::headline::sentence::HeadlineSeverity;
 use super::layout::{ScreenLayout, TimelineHeight};
+use super::list::input::FilterInput;
 use super::msg::CommandEffectPreview;
+use super::notices;
 use super::overlays::Dialog;
 use super::overlays::toast::Toast;
 use super::screens::cluster::WINDOW_MS;
@@ -72,10 +74,12 @@ pub struct Model {
     pub toasts: Vec<Toast>,
     /// The lines that were run, the newest last, without duplicates.
     pub history: Vec<String>,
-    /// The effect that the hint row shows.
+    /// The filter of a list while the user types it.
+    pub filter_input: Option<FilterInput>,
+    /// The effect that is shown above the key bar.
     pub pending_confirm: Option<PendingKeyConfirm>,
-    /// The change whose effect was requested: it runs at once if it is harmless, else the effect is shown first.
-    pub pending_change: Option<String>,
+    /// The change whose effect was requested.
+    pub pending_change: Option<PendingChange>,
     /// The id of the last prompt for the cluster's name that has opened a dialog.
     pub last_fault_prompt: Option<u64>,
     /// The newest event that was checked for messages.
@@ -132,9 +136,20 @@ pub struct PressedKeyLabel {
     pub since_ms: u64,
 }
 
-/// A command whose effect the hint row shows: it runs if its key is pressed again.
+/// A command that waits for the forecast of its effect.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PendingChange {
+    pub line: String,
+    /// The key that runs it.
+    pub key: &'static str,
+    /// It runs as soon as the forecast shows that it is not severe.
+    pub runs_unless_severe: bool,
+}
+
+/// A command whose effect is shown above the key bar: it runs if its key is pressed again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingKeyConfirm {
+    pub key: &'static str,
     /// The line and its effect.
     pub forecast: CommandEffectPreview,
     /// Since when it is shown, in real time.
@@ -156,12 +171,10 @@ impl Model {
 
     /// The frame for a view. Tabs and ledger have rows even at 80 × 24, but not in a lesson, which needs the rows for its text.
     pub(crate) fn layout_for_view(&self, area: Rect, view: &ClusterView) -> Option<ScreenLayout> {
-        let mut frame = ScreenLayout::new(area, self.timeline_height())?;
-        if let Some(toast) = self.toasts.last() {
-            // A short confirmation may replace the axis, so that the body does not move while it shows the command's effect.
-            let rows = toast.height(area.width);
-            frame = frame.with_message_rows(rows, rows > 1 || toast.level != HeadlineSeverity::Good);
-        }
+        // One row may replace the axis, so that the body does not move while it shows the effect of a key or a command.
+        let rows = notices::height(self, area.width);
+        let has_problem = self.toasts.last().is_some_and(|toast| toast.level != HeadlineSeverity::Good);
+        let frame = ScreenLayout::new(area, self.timeline_height())?.with_message_rows(rows, rows > 1 || has_problem);
         if self.shows_only_lesson_picture() {
             let ledger = frame.ledger.map(|_| area.y);
             let y = area.y + u16::from(ledger.is_some());
@@ -241,6 +254,16 @@ impl Model {
         fitting.filter(|_| is_usual && self.view.lesson.is_some()).unwrap_or(self.cluster.window_ms)
     }
 
+    /// How many rows of a list a view has: more than any list can show.
+    pub(crate) fn window_rows(&self) -> usize {
+        usize::from(self.area.height.max(16))
+    }
+
+    /// Whether letters are text for a filter or another field of the screen.
+    pub(crate) fn is_typing(&self) -> bool {
+        self.filter_input.is_some() || (self.screen_spec().typing_keys)(self).is_some()
+    }
+
     /// The request for the next view: partitions on every screen, because every screen acts on the selected one, and
     /// the data of the screen. The window has as many rows as the terminal.
     pub fn view_request(&self) -> ViewRequest {
@@ -248,8 +271,8 @@ impl Model {
         let shows_histories = self.layout().is_some_and(|frame| frame.timeline.height >= HISTORIES_FROM_ROWS);
         let mut request = ViewRequest {
             first_row: list.first,
-            row_count: usize::from(self.area.height.max(16)),
-            filter: list.active_filter().to_owned(),
+            row_count: self.window_rows(),
+            filter: list.filter.clone(),
             sort: self.cluster.sort,
             opened: Some(&self.cluster.expanded_topics | &self.cluster.visited_topics),
             table_rows: cluster::table_capacity(self),
@@ -275,11 +298,11 @@ impl Model {
 
     /// How many records the open tail may deliver now.
     pub fn remaining_tail_capacity(&self) -> usize {
-        let has_dialog = self.overlays.iter().any(|overlay| matches!(overlay, Dialog::Tail(_)));
-        if let Some(query) = self.query.as_ref().filter(|_| !has_dialog) {
-            return query.remaining_sample_count();
+        match (&self.query, &self.records) {
+            (Some(query), _) => query.remaining_sample_count(),
+            (None, Some(records)) => records.remaining_capacity(),
+            (None, None) => 0,
         }
-        self.records.as_ref().filter(|_| !has_dialog).map_or(500, RecordsScreen::remaining_capacity)
     }
 
     /// The records, if they are on the screen.

@@ -83,6 +83,8 @@ pub enum Cmd {
     Run(String),
     /// Open a screen. [`super::update`] resolves it.
     Open(Screen),
+    /// Press a key of the screen, by its name in the tables. [`super::update`] resolves it.
+    Press(&'static str),
     CopyFile(PathBuf),
     /// Send a line of the command language to the cluster.
     Submit(String),
@@ -94,9 +96,9 @@ pub enum Cmd {
     Complete(String),
     /// Topics whose name contains this.
     RequestTopics(String),
-    /// Read a topic in a dialog.
-    OpenTail(String, TailStart),
-    /// Read records for the messages screen.
+    /// Open the records of a topic. [`super::update`] resolves it.
+    OpenRecords(String, TailStart),
+    /// Read records for the Records screen.
     Read(TopicTailRequest),
     /// Run an SQL query continuously; `None`: stop it.
     RunSql(Option<String>),
@@ -114,7 +116,7 @@ pub enum Cmd {
     ListQueries,
     /// Read a saved query.
     OpenQuery(String),
-    /// Stop reading: the dialog is closed.
+    /// Stop reading: the records are closed.
     CloseTail,
     /// Stop reading, and keep the records.
     StopReading,

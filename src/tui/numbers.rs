@@ -1,7 +1,7 @@
 //! Formats numbers and times.
 //!
-//! Invariants: offsets are complete, with commas. Counts of ten thousand or more are short. Bytes have SI units and two
-//! or three digits. An unknown value is an en dash, zero is `0`.
+//! Invariants: offsets are complete, with commas. Counts of ten thousand or more are short. Rates of bytes have SI units,
+//! and sizes binary ones, like the settings that limit them. An unknown value is an en dash, zero is `0`.
 //!
 //! Not here: widths and alignment.
 
@@ -31,6 +31,18 @@ pub(crate) fn format_lag(value: u64) -> String {
 /// A formatted number, with `≥` before it if it is only a lower bound.
 pub(crate) fn mark_lower_bound(number: String, is_lower_bound: bool) -> String {
     if is_lower_bound { format!("≥ {number}") } else { number }
+}
+
+/// A size with two or three digits: `48 MiB`, `1.5 GiB`.
+pub(crate) fn format_size(bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    let Some((shift, unit)) = units.into_iter().find(|(shift, _)| bytes >> shift > 0) else {
+        return format!("{bytes} B");
+    };
+    match (u128::from(bytes) * 10) >> shift {
+        tenths @ ..100 => format!("{}.{} {unit}", tenths / 10, tenths % 10),
+        tenths => format!("{} {unit}", tenths / 10),
+    }
 }
 
 /// Bytes without a word, for narrow places: `0.9M`.

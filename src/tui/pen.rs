@@ -6,7 +6,8 @@
 //! Not here: layout.
 
 use super::glyphs::{ENTER, SELECTED};
-use super::numbers::format_count;
+use super::keymap::key_event_for_name;
+use super::regions::{Regions, Target};
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -22,7 +23,15 @@ pub type StyledText<'t> = (Cow<'t, str>, Style);
 pub struct Pen<'a> {
     pub buffer: &'a mut Buffer,
     pub theme: &'a Theme,
+    /// The regions so far, if the frame is drawn for an input and not for the screen.
+    pub(crate) regions: Option<Regions>,
 }
+
+/// The names of one or more keys, such as `h l`, and what they do.
+pub(crate) type KeyLabel<'t> = (&'t str, &'t str);
+
+/// The blank cells between two keys with their labels.
+pub(crate) const KEY_GAP: u16 = 2;
 
 pub fn styled<'t>(text: impl Into<Cow<'t, str>>, style: Style) -> StyledText<'t> {
     (text.into(), style)
@@ -64,6 +73,7 @@ fn truncate_keeping_suffix(text: &str, cells: u16, tail_cells: u16) -> Cow<'_, s
     if cells < 4 {
         return truncate_end(text, cells);
     }
+
     let tail = &text[text.len() - fitting_byte_len(text.chars().rev(), tail_cells)..];
     let head = &text[..fitting_byte_len(text.chars(), cells - 1 - width(tail))];
     Cow::Owned(format!("{head}…{tail}"))
@@ -196,18 +206,75 @@ pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
     lines
 }
 
-impl Theme {
-    /// A key and its effect, as hints show them.
-    pub(crate) fn styled_key_hint<'t>(
-        &self,
-        key: impl Into<Cow<'t, str>>,
-        label: impl Into<Cow<'t, str>>,
-    ) -> [StyledText<'t>; 2] {
-        [styled(key, self.bold(ColorRole::Focus)), styled(label, self.fg(ColorRole::Dim))]
+impl<'a> Pen<'a> {
+    pub fn new(buffer: &'a mut Buffer, theme: &'a Theme) -> Pen<'a> {
+        Pen { buffer, theme, regions: None }
     }
-}
 
-impl Pen<'_> {
+    pub(crate) fn is_recording(&self) -> bool {
+        self.regions.is_some()
+    }
+
+    /// Records what a click on an area means.
+    pub(crate) fn record(&mut self, area: Rect, target: impl FnOnce() -> Target) {
+        if let Some(regions) = &mut self.regions {
+            regions.0.push((area, target()));
+        }
+    }
+
+    /// Lets a click on an area press a key.
+    pub(crate) fn record_key(&mut self, area: Rect, name: &str) {
+        if let (Some(regions), Some(key)) = (&mut self.regions, key_event_for_name(name)) {
+            regions.0.push((area, Target::Key(key)));
+        }
+    }
+
+    /// The width of keys with their labels, side by side.
+    pub(crate) fn keys_width(&self, keys: &[KeyLabel<'_>]) -> u16 {
+        let one = |(keys, label): &KeyLabel<'_>| self.text_width(keys) + width(label) + u16::from(!label.is_empty());
+        keys.iter().map(|key| one(key) + KEY_GAP).sum::<u16>().saturating_sub(KEY_GAP)
+    }
+
+    /// Draws keys with their labels, as many as fit in `cells` cells. A click on a key presses it, and one on its label the first
+    /// key before it. Returns the column after them.
+    pub(crate) fn draw_keys(&mut self, x: u16, y: u16, cells: u16, keys: &[KeyLabel<'_>]) -> u16 {
+        let mut end = x;
+        for (index, (names, label)) in keys.iter().enumerate() {
+            let start = if index == 0 { x } else { end + KEY_GAP };
+            let needed = self.keys_width(&keys[index..=index]);
+            if start + needed > x.saturating_add(cells) {
+                break;
+            }
+
+            end = start + needed;
+            let after_names = self.draw_text(start, y, needed, names, self.theme.bold(ColorRole::Focus));
+            self.draw_text(after_names + 1, y, width(label), label, self.theme.fg(ColorRole::Dim));
+            if self.is_recording() {
+                self.record_key_names(Rect { x: start, y, width: needed, height: 1 }, names);
+            }
+        }
+        end
+    }
+
+    fn record_key_names(&mut self, entry: Rect, names: &str) {
+        let mut x = entry.x;
+        for (index, name) in names.split([' ', '–']).enumerate() {
+            let cells = self.text_width(name);
+            self.record_key(if index == 0 { entry } else { Rect { x, width: cells, ..entry } }, name);
+            x += cells + 1;
+        }
+    }
+
+    /// Draws keys so that they end before column `end`; nothing if they do not fit after `start`. Returns where they begin.
+    pub(crate) fn draw_keys_right(&mut self, start: u16, end: u16, y: u16, keys: &[KeyLabel<'_>]) -> u16 {
+        let cells = self.keys_width(keys);
+        if start + cells > end {
+            return end;
+        }
+        self.draw_keys(end - cells, y, cells, keys);
+        end - cells
+    }
+
     /// The text for this terminal: ASCII has no character for the key ↵.
     fn text_for_terminal<'t>(&self, text: &'t str) -> Cow<'t, str> {
         if self.theme.ascii && text.contains(ENTER) { text.replace(ENTER, "Enter").into() } else { text.into() }
@@ -288,14 +355,6 @@ impl Pen<'_> {
         }
         self.draw_styled(at, y, cells, pieces);
         at
-    }
-
-    /// `… 14 more`: the last row of a list that continues below. Nothing if it does not.
-    pub(crate) fn draw_hidden_row_count(&mut self, x: u16, y: u16, cells: u16, below: usize) {
-        if below > 0 {
-            let text = format!("… {} more", format_count(below as u64));
-            self.draw_text(x, y, cells, &text, self.theme.fg(ColorRole::Dim));
-        }
     }
 
     /// Writes pieces in the middle of an area's width.
@@ -412,21 +471,6 @@ impl Pen<'_> {
         inside
     }
 
-    /// Draws a border whose colour shows whether the pane gets the keys. Returns the inside, one column away from the border.
-    pub(crate) fn draw_pane_border(
-        &mut self,
-        area: Rect,
-        title: &str,
-        details: &[StyledText<'_>],
-        is_focused: bool,
-    ) -> Rect {
-        let (line, name) =
-            if is_focused { (ColorRole::Focus, ColorRole::Focus) } else { (ColorRole::Line, ColorRole::Text) };
-        let inside =
-            self.draw_border(area, self.theme.fg(line), false, &[styled(title, self.theme.bold(name))], details);
-        Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside }
-    }
-
     /// Draws a rule with a bold title in row `y` of an area.
     pub(crate) fn draw_heading<'t>(
         &mut self,
@@ -490,8 +534,6 @@ mod tests {
         assert_eq!(truncate_middle("orders-0", 8), "orders-0");
         assert_eq!(truncate_middle("orders-0", 2), "o…");
         assert!(width(&truncate_middle("données-客户-17", 9)) <= 9);
-        assert_eq!(truncate_partition_name("shop-streams-texts-0", 10), "sho…exts-0");
-        assert_eq!(width(&truncate_partition_name("客户客户客户客户", 9)), 9);
     }
 
     #[test]
@@ -515,7 +557,8 @@ mod tests {
             // Pieces are shortened like one text, wherever they are split.
             let draw = |first: &str, second: &str| {
                 let mut buffer = Buffer::empty(Rect::new(0, 0, cells, 1));
-                let mut pen = Pen { buffer: &mut buffer, theme: &Theme::default() };
+                let theme = Theme::default();
+                let mut pen = Pen::new(&mut buffer, &theme);
                 pen.draw_styled(0, 0, 99, &[styled(first, Style::new()), styled(second, Style::new())]);
                 crate::screenshot::to_text(&buffer)
             };
@@ -549,7 +592,7 @@ mod tests {
         use crate::theme::ThemeName;
         let mut buffer = Buffer::empty(Rect::new(0, 0, 4, 2));
         let theme = Theme::new(ThemeName::Dark);
-        let mut pen = Pen { buffer: &mut buffer, theme: &theme };
+        let mut pen = Pen::new(&mut buffer, &theme);
         pen.draw_text(3, 1, 10, "abc", Style::new());
         pen.draw_text(4, 0, 10, "abc", Style::new());
         pen.draw_text(0, 2, 10, "abc", Style::new());

@@ -11,6 +11,14 @@ pub(crate) fn matches_search(query: &str, texts: &[&str]) -> bool {
     query.to_lowercase().split_whitespace().all(|word| texts.iter().any(|text| text.contains(word)))
 }
 
+/// The same for the filter of a list, which a leading `!` inverts.
+pub(crate) fn matches_filter(filter: &str, texts: &[&str]) -> bool {
+    match filter.strip_prefix('!') {
+        Some(inverted) => inverted.trim().is_empty() || !matches_search(inverted, texts),
+        None => matches_search(filter, texts),
+    }
+}
+
 /// Whether a lesson matches the search: by its name, title, subject, or the titles of its steps.
 pub(crate) fn lesson_matches(lesson: &Lesson, query: &str) -> bool {
     let scenes = lesson.scenes.iter().map(|scene| scene.title.as_str());

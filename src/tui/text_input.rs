@@ -1,28 +1,32 @@
-//! Edits the text fields of dialogs, filters and editors.
+//! The text fields of dialogs, filters and editors: their keys, which are those of readline, and their drawing.
 
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
+use crate::pen::Pen;
+use crate::theme::{ColorRole, ThemeBackgroundRole};
+use ratatui::layout::Rect;
 use tui_input::{Input, InputRequest};
 
 /// The most characters in a text field: each key costs time in proportion.
 pub const INPUT_CHARS_MAX: usize = 8_192;
 
-/// The edit of a key in a text field. These are the keys of tui-input's back end for crossterm, which needs a terminal.
+/// The edit of a key in a text field. The table of tui-input needs a terminal, and lacks Alt.
 fn to_input_request(key: &KeyEvent) -> Option<InputRequest> {
     use KeyCode::{Backspace, Char, Delete, End, Home, Left, Right};
     use KeyModifiers as Modifiers;
     Some(match (key.code, key.modifiers) {
         (Backspace, Modifiers::NONE) | (Char('h'), Modifiers::CONTROL) => InputRequest::DeletePrevChar,
-        (Delete, Modifiers::NONE) => InputRequest::DeleteNextChar,
+        (Delete, Modifiers::NONE) | (Char('d'), Modifiers::CONTROL) => InputRequest::DeleteNextChar,
         (Left, Modifiers::NONE) | (Char('b'), Modifiers::CONTROL) => InputRequest::GoToPrevChar,
-        (Left, Modifiers::CONTROL) | (Char('b'), Modifiers::META) => InputRequest::GoToPrevWord,
+        (Left, Modifiers::CONTROL) | (Left | Char('b'), Modifiers::META | Modifiers::ALT) => InputRequest::GoToPrevWord,
         (Right, Modifiers::NONE) | (Char('f'), Modifiers::CONTROL) => InputRequest::GoToNextChar,
-        (Right, Modifiers::CONTROL) | (Char('f'), Modifiers::META) => InputRequest::GoToNextWord,
+        (Right, Modifiers::CONTROL) | (Right | Char('f'), Modifiers::META | Modifiers::ALT) => {
+            InputRequest::GoToNextWord
+        }
         (Home, Modifiers::NONE) | (Char('a'), Modifiers::CONTROL) => InputRequest::GoToStart,
         (End, Modifiers::NONE) | (Char('e'), Modifiers::CONTROL) => InputRequest::GoToEnd,
-        (Char('w'), Modifiers::CONTROL) | (Char('d'), Modifiers::META) => InputRequest::DeletePrevWord,
-        (Backspace, Modifiers::META | Modifiers::ALT) => InputRequest::DeletePrevWord,
-        (Delete, Modifiers::CONTROL) => InputRequest::DeleteNextWord,
-        (Char('u'), Modifiers::CONTROL) => InputRequest::DeleteLine,
+        (Char('w'), Modifiers::CONTROL) | (Backspace, Modifiers::META | Modifiers::ALT) => InputRequest::DeletePrevWord,
+        (Delete, Modifiers::CONTROL) | (Char('d'), Modifiers::META | Modifiers::ALT) => InputRequest::DeleteNextWord,
+        (Char('u'), Modifiers::CONTROL) => InputRequest::DeleteFromStart,
         (Char('k'), Modifiers::CONTROL) => InputRequest::DeleteTillEnd,
         (Char('y'), Modifiers::CONTROL) => InputRequest::Yank,
         (Char(character), Modifiers::NONE | Modifiers::SHIFT) => InputRequest::InsertChar(character),
@@ -32,16 +36,44 @@ fn to_input_request(key: &KeyEvent) -> Option<InputRequest> {
     })
 }
 
+/// Whether a key after ESC is Alt with that key in a text field.
+pub(crate) fn is_alt_key(code: KeyCode) -> bool {
+    use KeyCode::{Backspace, Char, Down, Left, Right, Up};
+    matches!(code, Char('b' | 'f' | 'd') | Backspace | Left | Right | Up | Down)
+}
+
+/// Whether a key types or deletes text, and so replaces a text that is selected.
+pub(crate) fn replaces_selection(key: &KeyEvent) -> bool {
+    use InputRequest::{DeleteNextChar, DeletePrevChar, InsertChar};
+    matches!(to_input_request(key), Some(InsertChar(_) | DeletePrevChar | DeleteNextChar))
+}
+
 /// Passes a key to a text field. Returns whether the text changed.
 pub(crate) fn apply_key(input: &mut Input, key: &KeyEvent) -> bool {
     let before = input.clone();
-    let is_changed = to_input_request(key).and_then(|request| input.handle(request)).is_some_and(|change| change.value);
+    // tui-input goes to the start of the next word, and readline to its end.
+    let (request, times) = match to_input_request(key) {
+        Some(InputRequest::GoToNextWord) => (InputRequest::GoToNextChar, chars_to_word_end(input)),
+        Some(InputRequest::DeleteNextWord) => (InputRequest::DeleteNextChar, chars_to_word_end(input)),
+        Some(request) => (request, 1),
+        None => return false,
+    };
+    (0..times).for_each(|_| _ = input.handle(request));
+
+    let is_changed = input.value() != before.value();
     let length = |input: &Input| input.value().chars().count();
     if is_changed && length(input) > INPUT_CHARS_MAX.max(length(&before)) {
         *input = before;
         return false;
     }
     is_changed
+}
+
+/// The characters from the cursor to the end of the present or the next word.
+fn chars_to_word_end(input: &Input) -> usize {
+    let rest = || input.value().chars().skip(input.cursor());
+    let before_word = rest().take_while(|character| !character.is_alphanumeric()).count();
+    before_word + rest().skip(before_word).take_while(|character| character.is_alphanumeric()).count()
 }
 
 /// Inserts pasted text at the cursor, as much as fits.
@@ -53,4 +85,42 @@ pub(crate) fn insert_text(input: &mut Input, text: &str) {
     let added: String = text.chars().take(capacity).collect();
     let count = added.chars().count();
     *input = Input::new(format!("{}{added}{}", &value[..at], &value[at..])).with_cursor(cursor + count);
+}
+
+/// The symbol for a line end in a field.
+const LINE_END: char = '¶';
+
+/// Draws a one-line text field with its cursor. Returns the column after the field.
+pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, focused: bool) -> u16 {
+    let theme = pen.theme;
+    // The shown text is as long as the real one, so that the cursor is at its place.
+    let printable = |character: char| match character {
+        '\n' => LINE_END,
+        other if other.is_control() => ' ',
+        other => other,
+    };
+    let printable: String = input.value().chars().map(printable).collect();
+    let input = &Input::new(printable).with_cursor(input.cursor());
+    if focused {
+        pen.set_background(Rect { x, y, width: cells, height: 1 }, ThemeBackgroundRole::Selection);
+    }
+    let inner = cells.saturating_sub(1);
+    let scroll = input.visual_scroll(usize::from(inner));
+    let mut skipped = 0;
+    let shown: String = input
+        .value()
+        .chars()
+        .skip_while(|character| {
+            let skip = skipped < scroll;
+            skipped += unicode_width::UnicodeWidthChar::width(*character).unwrap_or(0);
+            skip
+        })
+        .collect();
+    pen.draw_clipped(x, y, inner, &shown, theme.bold(ColorRole::Text));
+    if focused {
+        let at = x + u16::try_from(input.visual_cursor().max(scroll) - scroll).unwrap_or(inner).min(inner);
+        let style = theme.fg(ColorRole::Text).add_modifier(ratatui::style::Modifier::REVERSED);
+        pen.buffer.set_style(Rect { x: at, y, width: 1, height: 1 }.intersection(pen.buffer.area), style);
+    }
+    x + cells
 }

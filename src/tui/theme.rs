@@ -339,6 +339,14 @@ impl Theme {
         }
     }
 
+    /// The same for an epoch of the quorum. One epoch fills a healthy screen, so none has the colour of a warning.
+    pub(crate) fn quorum_epoch_style(&self, epoch: i32) -> Style {
+        match self.palette() {
+            Some(_) => self.epoch_style([0, 2, 3][epoch.rem_euclid(3) as usize]),
+            None => self.epoch_style(epoch),
+        }
+    }
+
     /// A surface. Sets the background only (the selection is reversed in the mono theme).
     pub fn bg(&self, background: ThemeBackgroundRole) -> Style {
         match (self.palette(), background) {

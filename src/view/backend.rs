@@ -82,11 +82,6 @@ pub trait ConsoleBackend {
     /// Starts reading a topic as a consumer without a group would.
     fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId;
 
-    /// Starts reading all partitions of a topic.
-    fn open_tail(&mut self, topic: &str, from: TailStart) -> TailId {
-        self.open_tail_reader(&TopicTailRequest { topic: topic.to_owned(), from, ..TopicTailRequest::default() })
-    }
-
     /// Records that arrived since the last call, at most `limit`.
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate;
 

@@ -20,6 +20,10 @@ pub struct GroupsViewParameters {
     pub filter: String,
     /// Order by lag, the largest first, instead of by name.
     pub by_lag: bool,
+    /// The last group of that order comes first.
+    pub is_reversed: bool,
+    /// Every transactional id is listed, and not only `row_count` of them.
+    pub lists_all_transactions: bool,
     /// Index of the first requested row.
     pub first_row: usize,
     /// How many rows are in view.
@@ -43,7 +47,7 @@ pub struct GroupsScreenData {
     /// Index of the group in detail.
     pub selected_index: usize,
     pub detail: Option<Box<GroupDetail>>,
-    /// The transactional ids, at most as many as the requested rows: those with open transactions first, the oldest at the top.
+    /// The requested transactional ids: those with open transactions first, the oldest at the top.
     pub transactions: Vec<TransactionRow>,
     pub transactional_ids: usize,
 }

@@ -31,6 +31,7 @@ pub mod ledger;
 mod lesson;
 pub mod lesson_model;
 mod messages;
+mod own_clients;
 mod partition_detail;
 mod partition_name;
 mod pipelines;
@@ -76,6 +77,7 @@ pub use messages::{
     CAPTURED_MESSAGES_MAX, CapturedMessageEndpoint, NetworkMessageDetail, NetworkMessageField, NetworkMessageRow,
     NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView, short_client_id,
 };
+pub use own_clients::OwnClient;
 pub use partition_detail::{
     FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, PartitionWriteState, ProducerDetailView,
     ReplicaLogView, TruncationStage, TruncationView, epoch_at,
@@ -244,6 +246,8 @@ pub struct ClusterView {
     pub verdict: InvariantVerdict,
     /// The result for the records of the host's own producers and consumers. `None`: the host has run no load.
     pub ledger: Option<LedgerView>,
+    /// The loads and consumers that run. Recordings do not have them.
+    pub own_clients: Vec<OwnClient>,
     /// Every active fault, newest first: `undo` and `heal` end them.
     pub faults: Vec<ActiveFault>,
     /// The recorded range, if there is a recording.

@@ -23,6 +23,8 @@ pub struct TopicsViewRequest {
     /// Only topics whose name contains this, ignoring case; a leading `!` inverts. Empty: all.
     pub filter: String,
     pub sort: TopicSort,
+    /// The last topic of that order comes first.
+    pub is_reversed: bool,
     /// How many samples a history of rates has.
     pub spark_samples: usize,
 }
@@ -36,6 +38,10 @@ pub enum TopicSort {
     Name,
     /// The largest first.
     Size,
+    /// The one with the most partitions first.
+    Partitions,
+    /// The one with the most records a second first.
+    Rate,
 }
 
 /// The topics at one moment.

@@ -53,7 +53,7 @@ pub(crate) fn page_state(model: &Model, picture: PagePicture, start: Option<Star
 
 /// Whether a dialog with fields is open.
 pub(crate) fn has_form(model: &Model) -> bool {
-    matches!(model.overlays.last(), Some(Dialog::Form(_) | Dialog::Fault(_) | Dialog::GroupReset(_)))
+    matches!(model.overlays.last(), Some(Dialog::Form(_)))
 }
 
 /// The hints that name a single key.
@@ -63,15 +63,12 @@ pub(crate) fn hint_buttons(model: &Model, keymap: ScreenKeymap) -> Vec<KeyButton
 
 fn screen_buttons(model: &Model) -> Vec<KeyButton> {
     if let Some(pending) = &model.pending_confirm {
-        let line = &pending.forecast.line;
-        let confirm =
-            line.split(' ').next().and_then(key_for_command).map(|key| KeyButton::new(key, format!("confirm: {line}")));
-        return [KeyButton::new("Esc", "cancel")].into_iter().chain(confirm).collect();
+        let confirm = KeyButton::new(pending.key, format!("confirm: {}", pending.forecast.line));
+        return vec![KeyButton::new("Esc", "cancel"), confirm];
     }
     let fixed = |keys: &[(&str, &str)]| keys.iter().map(|&(key, label)| KeyButton::new(key, label)).collect::<Vec<_>>();
     if let Some(Dialog::Confirm(dialog)) = model.overlays.last() {
-        let cancel = KeyButton::new(if dialog.is_exit_prompt { "↵" } else { "Esc" }, "cancel");
-        return vec![cancel, KeyButton::new(dialog.key, dialog.verb)];
+        return vec![KeyButton::new("Esc", "cancel"), KeyButton::new(dialog.key, dialog.verb)];
     }
     let is_learn = model.screen == Screen::Learn;
     if !model.overlays.is_empty() {

@@ -192,6 +192,7 @@ impl AttachedObserverState {
                 is_ongoing: false,
             });
         }
+        self.observer.set_own_clients(workload.own_clients());
         let deleted = self.observer.take_deleted_topics();
         if deleted.is_empty() {
             self.observer.set_ledger_report(workload.ledger_report());

@@ -314,6 +314,7 @@ impl Supervisor {
         let traffic = self.host.link_traffic();
         let links = self.host.with_link_faults(|links| active_faults::link_reports(links, &traffic));
         let ledger = self.workload.ledger_report();
+        let own_clients = self.workload.own_clients();
 
         let mut observed = self.host.lock_observer();
         let images = snapshots.iter().map(|snapshot| &snapshot.image);
@@ -335,6 +336,7 @@ impl Supervisor {
         // Read under the observer's lock: an older list would end the event of a new fault.
         observer.set_faults(self.host.list_faults());
         observer.set_links(links);
+        observer.set_own_clients(own_clients);
 
         // The ledger still counts the records of deleted topics, until the workload is told below.
         let deleted_topics = observer.take_deleted_topics();

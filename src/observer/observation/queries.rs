@@ -263,6 +263,21 @@ impl CommandCompletionSource for Observer {
         self.coordinators.groups().with_prefix(start).take(VALUES_MAX).map(candidate).collect()
     }
 
+    fn load_candidates(&self) -> Vec<CompletionCandidate> {
+        let loads = self.clients.own().iter().filter(|client| client.group.is_none());
+        loads
+            .map(|load| CompletionCandidate { text: load.name.to_string(), ..CompletionCandidate::default() })
+            .collect()
+    }
+
+    fn consumer_candidates(&self) -> Vec<CompletionCandidate> {
+        let candidate = |client: &kafkarium_view::OwnClient| {
+            let note = format!("in {}", client.group.as_ref()?);
+            Some(CompletionCandidate { text: client.name.to_string(), note, is_rejected: false })
+        };
+        self.clients.own().iter().filter_map(candidate).collect()
+    }
+
     fn transactional_id_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         self.coordinators.snapshots().transactional_id_completions(self.brokers.liveness(), start, VALUES_MAX)
     }

@@ -66,6 +66,7 @@ impl Observer {
             explanation: request.explain.as_ref().and_then(|about| Explainer::new(self).explain(about)),
             verdict: self.rules.verdict(),
             ledger: self.ledger.view(self.rules.unknown_since_ms()),
+            own_clients: self.clients.own().to_vec(),
             faults: self.faults.active().to_vec(),
             // The player of lessons and the recorder fill these in.
             lesson: None,

@@ -1,18 +1,25 @@
-//! The confirmation before an irreversible action, and the page with the output of a command.
+//! The one confirmation, before whatever cannot be undone.
+//!
+//! Invariants: `Esc` is its safe answer, and `↵` alone confirms nothing. Its buttons and its field are always visible.
 
-use super::draw_dialog_frame;
-use crate::glyphs;
+use super::{Button, FRAME_COLUMNS, FRAME_ROWS, dialog_rect, draw_buttons, draw_dialog_frame};
+use crate::glyphs::ENTER;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, DialogResponse};
-use crate::pen::{Pen, split_to_width, styled, width, wrap};
-use crate::text_input::{apply_key, insert_text};
-use crate::theme::ColorRole;
-use kafkarium_view::DeleteCommandPreview;
+use crate::pen::{KeyLabel, Pen, styled, width, wrap};
+use crate::text_input::{apply_key, draw_input, insert_text};
+use crate::theme::{ColorRole, Theme};
+use crate::widgets::styled_text::StyledLine;
+use kafkarium_base::format::capitalize;
+use kafkarium_view::{DeleteCommandPreview, LessonReaderAction};
 use ratatui::layout::Rect;
 use tui_input::Input;
 
-/// A confirmation dialog. `Esc` changes nothing and is the default: `↵` does not confirm. Only when the user leaves
-/// ([`ConfirmDialog::is_exit_prompt`]) a second `Esc` confirms, and `↵` stays.
+const CELLS_MAX: u16 = 84;
+/// The cells of a label such as `Same as`, with the blanks after it.
+const LABEL_CELLS: usize = 9;
+
+/// A question, and the command that its answer runs.
 #[derive(Debug, Clone)]
 pub struct ConfirmDialog {
     /// The question.
@@ -21,19 +28,18 @@ pub struct ConfirmDialog {
     pub text: String,
     /// The same command of Kafka's own tools. Empty: there is none.
     pub kafka_command: String,
-    pub key: char,
+    /// The key that confirms, unless a name has to be typed.
+    pub key: &'static str,
     /// The verb on the button.
     pub verb: &'static str,
     pub cmd: Cmd,
-    /// It belongs to an attached cluster: the user types its name.
-    pub confirmation: Option<DeletionConfirmation>,
-    /// `Esc` opened it; a second one confirms.
-    pub is_exit_prompt: bool,
+    /// On an attached cluster the user confirms by typing a name.
+    pub typed_name: Option<TypedName>,
 }
 
-/// The confirmation before something of an attached cluster is destroyed.
+/// The name that the user types before something of an attached cluster is destroyed.
 #[derive(Debug, Clone, Default)]
-pub struct DeletionConfirmation {
+pub struct TypedName {
     /// The request; without a name it cannot be confirmed.
     pub preview: DeleteCommandPreview,
     /// The time of the last preview, in real time.
@@ -41,69 +47,74 @@ pub struct DeletionConfirmation {
     input: Input,
 }
 
-impl DeletionConfirmation {
+impl TypedName {
     /// A confirmation that only asks for a name.
-    pub(crate) fn of_name(name: &str) -> DeletionConfirmation {
+    pub(crate) fn of(name: &str) -> TypedName {
         let preview = DeleteCommandPreview { name: name.to_owned(), ..DeleteCommandPreview::default() };
-        DeletionConfirmation { preview, ..DeletionConfirmation::default() }
+        TypedName { preview, ..TypedName::default() }
     }
 
-    fn is_confirmed(&self) -> bool {
+    fn is_complete(&self) -> bool {
         !self.preview.name.is_empty() && self.input.value() == self.preview.name
     }
 
     /// How much of the name the user has typed.
-    fn format_typing_progress(&self) -> String {
+    fn format_progress(&self) -> String {
         let name = self.preview.name.chars();
         let right = name.clone().zip(self.input.value().chars()).take_while(|(name, typed)| name == typed).count();
         format!("{right} of {} letters", name.count())
     }
-
-    /// Its users, the request, and the same command of Kafka's tools.
-    fn detail_lines(&self) -> Vec<(&'static str, String)> {
-        let DeleteCommandPreview { users, request, to, same_as: kafka_command, .. } = &self.preview;
-        let users = users.iter().map(|user| ("Used", user.clone()));
-        let sent = [("Request", request.clone()), ("To", to.clone()), ("Same as", kafka_command.clone())];
-        users.chain(sent).filter(|(_, text)| !text.is_empty()).collect()
-    }
 }
 
 impl ConfirmDialog {
-    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
-        let is_control = key.modifiers.contains(KeyModifiers::CONTROL);
-        let leaves = self.is_exit_prompt || self.cmd == Cmd::Quit;
-        match key.code {
-            KeyCode::Esc if self.is_exit_prompt => return DialogResponse::close_with(self.cmd.clone()),
-            KeyCode::Enter if self.is_exit_prompt => return DialogResponse::close(),
-            KeyCode::Char('c') if is_control && leaves => return DialogResponse::close_with(self.cmd.clone()),
-            KeyCode::Char('c') if is_control => return self.cancel(),
-            KeyCode::Esc => return self.cancel(),
-            _ => {}
-        }
-        if let Some(confirmation) = &mut self.confirmation {
-            if key.code == KeyCode::Enter && confirmation.is_confirmed() {
-                return DialogResponse::close_with(self.cmd.clone());
-            }
-            apply_key(&mut confirmation.input, key);
-            return DialogResponse::stay_open();
-        }
-        match key.code {
-            KeyCode::Char(typed) if typed == self.key => DialogResponse::close_with(self.cmd.clone()),
-            _ => DialogResponse::stay_open(),
-        }
+    /// A question that a key confirms.
+    pub(crate) fn new(title: String, text: String, (key, verb): KeyLabel<'static>, cmd: Cmd) -> ConfirmDialog {
+        ConfirmDialog { title, text, kafka_command: String::new(), key, verb, cmd, typed_name: None }
     }
 
-    /// Closes the dialog without its command. A fault that waits for it has to learn of that.
-    fn cancel(&self) -> DialogResponse {
-        match self.cmd {
-            Cmd::ConfirmFaults(_) => DialogResponse::close_with(Cmd::ConfirmFaults(false)),
-            _ => DialogResponse::close(),
+    /// Whether it asks before the user leaves the console or a lesson.
+    fn is_leaving(&self) -> bool {
+        matches!(self.cmd, Cmd::Quit | Cmd::Lesson(LessonReaderAction::Leave))
+    }
+
+    fn safe_verb(&self) -> &'static str {
+        if self.is_leaving() { "stay" } else { "cancel" }
+    }
+
+    fn confirming_key(&self) -> &'static str {
+        if self.typed_name.is_some() { ENTER } else { self.key }
+    }
+
+    fn can_confirm(&self) -> bool {
+        self.typed_name.as_ref().is_none_or(TypedName::is_complete)
+    }
+
+    pub fn keys(&self) -> Vec<KeyLabel<'static>> {
+        let confirming = self.can_confirm().then_some((self.confirming_key(), self.verb));
+        confirming.into_iter().chain([("Esc", self.safe_verb())]).collect()
+    }
+
+    pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
+        let is_control_c = key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL);
+        let is_confirming = crate::keymap::key_name(key).as_deref() == Some(self.confirming_key());
+        if (is_confirming && self.can_confirm()) || (is_control_c && self.is_leaving()) {
+            return DialogResponse::close_with(self.cmd.clone());
         }
+        if is_control_c || key.code == KeyCode::Esc || (key.code == KeyCode::Enter && self.is_leaving()) {
+            // A fault that waits for the answer has to learn of it.
+            let refusal = matches!(self.cmd, Cmd::ConfirmFaults(_)).then_some(Cmd::ConfirmFaults(false));
+            return DialogResponse { close: true, cmds: Vec::from_iter(refusal) };
+        }
+
+        if let Some(typed_name) = &mut self.typed_name {
+            apply_key(&mut typed_name.input, key);
+        }
+        DialogResponse::stay_open()
     }
 
     pub(crate) fn on_paste(&mut self, text: &str) {
-        if let Some(confirmation) = &mut self.confirmation {
-            insert_text(&mut confirmation.input, text);
+        if let Some(typed_name) = &mut self.typed_name {
+            insert_text(&mut typed_name.input, text);
         }
     }
 
@@ -114,169 +125,73 @@ impl ConfirmDialog {
         }
     }
 
-    /// Draws the question.
-    pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
-        if let Some(confirmation) = &self.confirmation {
-            return self.draw_with_name_prompt(pen, area, confirmation);
-        }
-        let theme = pen.theme;
-        let width = 72.min(area.width.saturating_sub(2));
-        let lines = wrap(&self.text, width.saturating_sub(6));
-        let kafka_command = match self.kafka_command.as_str() {
-            "" => Vec::new(),
-            line => wrap(line, width.saturating_sub(15)),
-        };
-        let height = (lines.len() + kafka_command.len()) as u16 + 7;
-        let inside = draw_dialog_frame(pen, area, width, height, ColorRole::Dead, &self.title, &[]);
-        let mut y = inside.y + 1;
-        for line in &lines {
-            pen.draw_text(inside.x + 1, y, inside.width, line, theme.fg(ColorRole::Text));
-            y += 1;
-        }
-        y += 1;
-        for (row, line) in kafka_command.iter().enumerate() {
-            if y < inside.bottom() {
-                let label = if row == 0 { "Same as  " } else { "         " };
-                let same = [styled(label, theme.fg(ColorRole::Dim)), styled(line.as_str(), theme.fg(ColorRole::Text))];
-                pen.draw_styled(inside.x + 1, y, inside.width.saturating_sub(1), &same);
+    /// The effects, and below them who uses the thing, the request, and the same command of Kafka's tools.
+    fn lines(&self, theme: &Theme, cells: u16) -> Vec<StyledLine> {
+        let details: Vec<(&str, &String)> = match &self.typed_name {
+            Some(TypedName { preview, .. }) => {
+                let users = preview.users.iter().map(|user| ("Used", user));
+                users
+                    .chain([("Request", &preview.request), ("To", &preview.to), ("Same as", &preview.same_as)])
+                    .collect()
             }
-            y += 1;
-        }
-        let (cancel_key, cancel_label, confirm_key) = match (self.is_exit_prompt, self.cmd == Cmd::Quit) {
-            (true, _) => (glyphs::ENTER, " stay", "Esc".to_owned()),
-            (false, true) => ("Esc", " stay", self.key.to_string()),
-            (false, false) => ("Esc", " keep it", self.key.to_string()),
+            None => vec![("Same as", &self.kafka_command)],
         };
-        let keys = [
-            styled(cancel_key, theme.bold(ColorRole::Focus)),
-            styled(cancel_label, theme.bold(ColorRole::Text)),
-            styled(format!("      {confirm_key}"), theme.bold(ColorRole::Dead)),
-            styled(format!(" {}", self.verb), theme.fg(ColorRole::Text)),
-        ];
-        pen.draw_styled(inside.x + 1, inside.bottom(), inside.width, &keys);
-    }
-}
 
-impl ConfirmDialog {
-    /// Draws the dialog with a field in which the user types the name to confirm.
-    fn draw_with_name_prompt(&self, pen: &mut Pen<'_>, area: Rect, confirmation: &DeletionConfirmation) {
-        /// The column of the text, after its label.
-        const LABEL: u16 = 9;
-        let theme = pen.theme;
-        let width = 84.min(area.width.saturating_sub(2));
-        let cells = width.saturating_sub(6);
-        let mut rows: Vec<(&str, String)> = wrap(&self.text, cells).into_iter().map(|line| ("", line)).collect();
-        let text_rows = rows.len();
-        for (label, text) in confirmation.detail_lines() {
-            let folded = wrap(&text, cells.saturating_sub(LABEL)).into_iter().enumerate();
-            rows.extend(folded.map(|(row, line)| (if row == 0 { label } else { " " }, line)));
+        let text = theme.fg(ColorRole::Text);
+        let mut lines: Vec<StyledLine> = Vec::new();
+        if width(&self.title) > cells {
+            // The user has to see the whole name of what is deleted.
+            lines
+                .extend(wrap(&self.title, cells).into_iter().map(|row| vec![styled(row, theme.bold(ColorRole::Text))]));
         }
-        let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(9);
-        let inside = draw_dialog_frame(pen, area, width, height, ColorRole::Dead, &self.title, &[]);
-        let x = inside.x + 1;
-        let mut y = inside.y;
-        let last = inside.bottom().saturating_sub(4);
-        for (index, (label, text)) in rows.iter().enumerate() {
-            y += u16::from(index == text_rows);
-            if y >= last {
-                break;
+        lines.extend(wrap(&self.text, cells).into_iter().map(|row| vec![styled(row, text)]));
+        lines.push(Vec::new());
+        for (mut label, detail) in details.into_iter().filter(|(_, detail)| !detail.is_empty()) {
+            let style = theme.fg(if label == "Used" { ColorRole::Dead } else { ColorRole::Dim });
+            for row in wrap(detail, cells.saturating_sub(LABEL_CELLS as u16)) {
+                lines.push(vec![
+                    styled(format!("{:LABEL_CELLS$}", std::mem::take(&mut label)), style),
+                    styled(row, text),
+                ]);
             }
-            let role = if *label == "Used" { ColorRole::Dead } else { ColorRole::Dim };
-            let from =
-                if label.is_empty() { x } else { pen.draw_text(x, y, LABEL, label, theme.fg(role)).max(x + LABEL) };
-            pen.draw_text(from, y, inside.right().saturating_sub(from), text, theme.fg(ColorRole::Text));
-            y += 1;
         }
-        pen.draw_text(x, last, cells, "Type its name to continue:", theme.fg(ColorRole::Text));
-        let after = super::draw_input(pen, x, last + 1, 40.min(cells / 2), &confirmation.input, true);
-        pen.draw_text(after + 2, last + 1, 24, &confirmation.format_typing_progress(), theme.fg(ColorRole::Dim));
-        let role = if confirmation.is_confirmed() { ColorRole::Dead } else { ColorRole::Faint };
-        let keys = [
-            styled("Esc", theme.bold(ColorRole::Focus)),
-            styled(" keep it", theme.bold(ColorRole::Text)),
-            styled("      ↵", theme.bold(role)),
-            styled(format!(" {}", self.verb), theme.fg(role)),
-        ];
-        pen.draw_styled(x, inside.bottom(), inside.width, &keys);
-    }
-}
-
-/// The output of a command.
-#[derive(Debug, Clone)]
-pub struct CommandOutputDialog {
-    /// The line that was run.
-    pub line: String,
-    /// Its output.
-    pub lines: Vec<String>,
-    /// The first visible row: a line that is wider than the page has several.
-    pub scroll: usize,
-}
-
-impl CommandOutputDialog {
-    /// The width of the page on a terminal with this many columns, and its rows.
-    fn width_and_lines(&self, columns: u16) -> (u16, Vec<&str>) {
-        let longest = self.lines.iter().map(|line| width(line)).max().unwrap_or(0);
-        let cells = longest.saturating_add(4).clamp(50, 140).min(columns);
-        (cells, self.lines.iter().flat_map(|line| split_to_width(line, cells.saturating_sub(4))).collect())
-    }
-
-    /// Handles a key, on a terminal with this many columns.
-    pub(crate) fn on_key(&mut self, key: &KeyEvent, columns: u16) -> DialogResponse {
-        let last = self.width_and_lines(columns).1.len().saturating_sub(1);
-        let step = |scroll: usize, by: isize| scroll.min(last).saturating_add_signed(by).min(last);
-        match key.code {
-            KeyCode::Esc | KeyCode::Enter | KeyCode::Char('q') => return DialogResponse::close(),
-            KeyCode::Char('y') => return DialogResponse::stay_open_with(Cmd::Copy(self.lines.join("\n"))),
-            KeyCode::Down | KeyCode::Char('j') => self.scroll = step(self.scroll, 1),
-            KeyCode::Up | KeyCode::Char('k') => self.scroll = step(self.scroll, -1),
-            KeyCode::PageDown | KeyCode::Char(' ') => self.scroll = step(self.scroll, 15),
-            KeyCode::PageUp => self.scroll = step(self.scroll, -15),
-            KeyCode::Home | KeyCode::Char('g') => self.scroll = 0,
-            KeyCode::End | KeyCode::Char('G') => self.scroll = last,
-            _ => {}
-        }
-        DialogResponse::stay_open()
+        lines
     }
 
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
-        let keys = [("↑ ↓", "scroll"), ("y", "copy"), ("Esc", "close")];
-        let (cells, rows) = self.width_and_lines(area.width);
-        let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(4);
-        let inside = draw_dialog_frame(pen, area, cells, height, ColorRole::Focus, &self.line, &keys);
-        let in_view = inside.height.saturating_sub(1);
-        // The terminal may have become wider since.
-        let first = self.scroll.min(rows.len().saturating_sub(1));
-        for (y, row) in (inside.y..inside.y + in_view).zip(&rows[first..]) {
-            pen.draw_text(inside.x, y, inside.width, row, theme.fg(ColorRole::Text));
-        }
-        let below = rows.len().saturating_sub(first + usize::from(in_view));
-        if below > 0 {
-            let text = format!("{} {below} more", glyphs::SHRUNK);
-            pen.draw_text_right(inside.x, inside.right(), inside.bottom(), &text, theme.fg(ColorRole::Dim));
-        }
-    }
-}
+        let cells = CELLS_MAX.min(area.width.saturating_sub(2));
+        let lines = self.lines(theme, cells.saturating_sub(FRAME_COLUMNS));
+        let answer_rows = if self.typed_name.is_some() { 3 } else { 1 };
+        let height = u16::try_from(lines.len()).unwrap_or(u16::MAX).saturating_add(answer_rows + FRAME_ROWS);
+        let inside = draw_dialog_frame(pen, dialog_rect(area, cells, height), ColorRole::Dead, &self.title);
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+        let answer_y = inside.bottom().saturating_sub(answer_rows);
+        for (line, y) in lines.iter().zip(inside.y..answer_y) {
+            pen.draw_styled(inside.x, y, inside.width, line);
+        }
+        if let Some(typed_name) = &self.typed_name {
+            let x = pen.draw_text(
+                inside.x,
+                answer_y,
+                inside.width,
+                "Type its name to continue:",
+                theme.fg(ColorRole::Text),
+            );
+            pen.draw_text_right(x, inside.right(), answer_y, &typed_name.format_progress(), theme.fg(ColorRole::Dim));
+            draw_input(pen, inside.x, answer_y + 1, inside.width, &typed_name.input, true);
+        }
 
-    #[test]
-    fn lines_wider_than_the_page_wrap_and_all_rows_scroll() {
-        let line = format!("orders-0   leader 1   {}offsets 0 to 1234", " ".repeat(60));
-        let mut output = CommandOutputDialog {
-            line: "topic describe orders".into(),
-            lines: vec![line.clone(), "end".into()],
-            scroll: 0,
-        };
-        let (cells, rows) = output.width_and_lines(80);
-        assert_eq!((cells, rows.len()), (80, 3));
-        assert_eq!(rows[..2].concat(), line, "nothing is left out, blanks neither");
-        output.on_key(&KeyEvent::new(KeyCode::End, KeyModifiers::NONE), 80);
-        assert_eq!(output.scroll, 2);
-        // On a wider terminal there are fewer rows.
-        output.on_key(&KeyEvent::new(KeyCode::Up, KeyModifiers::NONE), 200);
-        assert_eq!(output.scroll, 0);
+        let row = Rect { y: inside.bottom().saturating_sub(1), height: 1, ..inside };
+        let role = if self.can_confirm() { ColorRole::Dead } else { ColorRole::Dim };
+        let [verb, safe_verb] = [self.verb, self.safe_verb()].map(capitalize);
+        let x = draw_buttons(
+            pen,
+            row,
+            &[Button { key: self.confirming_key(), label: &verb, role }, Button::safe(&safe_verb)],
+        );
+        if let hidden @ 1.. = lines.len().saturating_sub((inside.y..answer_y).len()) {
+            pen.draw_text(row.x, row.y, x - row.x, &format!("… {hidden} more"), theme.fg(ColorRole::Dim));
+        }
     }
 }

@@ -1,12 +1,14 @@
 //! `w`: all problems of the cluster, and the explanation of one subject as sentences with their times.
 
-use super::{DialogContext, draw_dialog_frame, scroll_for_key};
+use super::{
+    DialogContext, FRAME_ROWS, dialog_rect, draw_dialog_frame, draw_scrolled_lines, scroll_for_key, vim_keys_as_arrows,
+};
 use crate::glyphs;
 use crate::headline::{self, sentence::HeadlineSeverity};
 use crate::input::{KeyCode, KeyEvent};
 use crate::msg::{Cmd, DialogResponse};
 use crate::numbers::format_duration;
-use crate::pen::{Pen, StyledText, styled, wrap};
+use crate::pen::{KeyLabel, Pen, StyledText, styled, wrap};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::mark;
 use kafkarium_view::assessment::FindingLevel;
@@ -15,10 +17,17 @@ use ratatui::layout::Rect;
 
 type Line = Vec<StyledText<'static>>;
 
-/// The rows of the dialog that do not scroll: its border, a blank row and its keys.
-const FRAME_ROWS: u16 = 4;
 /// The columns of the border and its padding.
 const FRAME_COLUMNS: u16 = 6;
+
+pub(crate) fn keys(view: &ClusterView) -> Vec<KeyLabel<'static>> {
+    let mut keys = Vec::new();
+    if !view.faults.is_empty() && view.host.can.faults {
+        keys.extend([("u", "undo the last fault"), ("H", "remove every fault")]);
+    }
+    keys.push(("Esc", "close"));
+    keys
+}
 
 pub(crate) fn on_key(
     subject: &ExplanationSubject,
@@ -26,9 +35,9 @@ pub(crate) fn on_key(
     key: &KeyEvent,
     context: DialogContext<'_>,
 ) -> DialogResponse {
-    let area = context.body_area();
+    let area = context.area;
     let lines = page_lines(context.theme, subject, context.view, page_width(area)).len();
-    if let Some(to) = scroll_for_key(*scroll, key, lines, visible_row_count(lines, area)) {
+    if let Some(to) = scroll_for_key(*scroll, &vim_keys_as_arrows(key), lines, area.height.saturating_sub(FRAME_ROWS)) {
         *scroll = to;
         return DialogResponse::stay_open();
     }
@@ -46,11 +55,6 @@ fn page_width(area: Rect) -> u16 {
     90.min(area.width.saturating_sub(2))
 }
 
-/// How many of these lines are visible.
-fn visible_row_count(lines: usize, area: Rect) -> usize {
-    lines.min(usize::from(area.height.saturating_sub(FRAME_ROWS)))
-}
-
 pub(crate) fn draw_explanation(
     pen: &mut Pen<'_>,
     subject: &ExplanationSubject,
@@ -58,24 +62,10 @@ pub(crate) fn draw_explanation(
     view: &ClusterView,
     area: Rect,
 ) {
-    let mut keys = Vec::new();
-    if !view.faults.is_empty() && view.host.can.faults {
-        keys.extend([("u", "undo the last fault"), ("H", "remove every fault")]);
-    }
-    keys.push(("Esc", "close"));
-
     let lines = page_lines(pen.theme, subject, view, page_width(area));
     let height = u16::try_from(lines.len()).unwrap_or(u16::MAX).saturating_add(FRAME_ROWS);
-    let inside = draw_dialog_frame(pen, area, page_width(area), height, ColorRole::Focus, "Why?", &keys);
-
-    let visible_rows = visible_row_count(lines.len(), area);
-    let first = scroll.min(lines.len() - visible_rows);
-    for (y, line) in (inside.y..).zip(&lines[first..first + visible_rows]) {
-        pen.draw_styled(inside.x, y, inside.width, line);
-    }
-
-    let hidden_rows = lines.len() - visible_rows - first;
-    pen.draw_hidden_row_count(inside.x, inside.bottom().saturating_sub(1), inside.width, hidden_rows);
+    let inside = draw_dialog_frame(pen, dialog_rect(area, page_width(area), height), ColorRole::Focus, "Why?");
+    draw_scrolled_lines(pen, inside, &lines, scroll);
 }
 
 /// The list of problems if there are several, then the question, then its answer.

@@ -1,25 +1,29 @@
 //! A short list of actions: for `x`, and for the brokers of a link.
 //!
-//! Invariants: `↵` alone changes nothing: actions that only read come first, and for the others the first `↵` shows the
+//! Invariants: `↵` alone changes nothing: actions that only read come first, and for the others the first `↵` or click shows the
 //! effect. The key of an action runs it at once.
 
-use super::{draw_dialog_frame, move_selection_for_key, vim_keys_as_arrows};
-use crate::glyphs;
+use super::{Dialog, FRAME_COLUMNS, FRAME_ROWS, dialog_rect, draw_dialog_frame};
+use crate::glyphs::ENTER;
 use crate::input::{KeyCode, KeyEvent};
-use crate::list::{ListState, visible_range};
+use crate::list::{Cell, Column, List, ListCursor, ListFocus, ListSpec};
+use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
-use crate::overlays::palette::severity_color_and_glyph;
-use crate::pen::{Pen, styled, wrap};
-use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::overlays::palette::effect_lines;
+use crate::pen::{KeyLabel, Pen, styled};
+use crate::theme::ColorRole;
 use kafkarium_command::parse_line;
-use kafkarium_view::ClusterView;
 use ratatui::layout::Rect;
+
+const CELLS_MAX: u16 = 84;
+/// The rows below the list, for the effect of the selected action.
+const EFFECT_ROWS: u16 = 4;
 
 /// An action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MenuItem {
     /// Its key in this list (and on the screen).
-    pub key: char,
+    pub key: Option<char>,
     /// A few words.
     pub text: String,
     /// Its effect, in a few words.
@@ -28,7 +32,12 @@ pub struct MenuItem {
 }
 
 impl MenuItem {
-    /// Whether it changes neither the cluster nor a file.
+    /// An action that runs a line of the command language.
+    pub(crate) fn command(key: char, text: impl Into<String>, note: &str, line: String) -> MenuItem {
+        MenuItem { key: Some(key), text: text.into(), note: note.to_owned(), cmd: Cmd::Run(line) }
+    }
+
+    /// Whether it changes neither the cluster nor a file. A key of the screen asks by itself.
     fn is_read_only(&self) -> bool {
         match &self.cmd {
             Cmd::Run(line) => parse_line(line).is_ok_and(|command| command.is_read_only()),
@@ -37,28 +46,60 @@ impl MenuItem {
     }
 }
 
+/// Actions, and what they act on.
+#[derive(Debug, Clone, Default)]
+pub struct Actions {
+    pub title: String,
+    pub items: Vec<MenuItem>,
+}
+
 /// The state of the list.
 #[derive(Debug, Clone)]
 pub struct ActionMenu {
-    title: String,
-    items: Vec<MenuItem>,
-    list: ListState<()>,
+    actions: Actions,
+    cursor: ListCursor,
     /// `↵` has shown the effect of the selected entry: the next one runs it.
     is_effect_shown: bool,
     forecast: Option<CommandEffectPreview>,
 }
 
+static LIST: ListSpec = ListSpec {
+    cursor: |model| Some(&mut open_menu(model)?.cursor),
+    select: |model, index| open_menu(model).map(|menu| menu.select(index)).unwrap_or_default(),
+};
+
+fn open_menu(model: &mut Model) -> Option<&mut ActionMenu> {
+    match model.overlays.last_mut() {
+        Some(Dialog::Menu(menu)) => Some(menu),
+        _ => None,
+    }
+}
+
 impl ActionMenu {
     /// A list with at least one item.
-    pub fn new(title: String, mut items: Vec<MenuItem>) -> ActionMenu {
-        items.sort_by_key(|item| !item.is_read_only());
-        ActionMenu { title, items, list: ListState::default(), is_effect_shown: false, forecast: None }
+    pub fn new(mut actions: Actions) -> ActionMenu {
+        actions.items.sort_by_key(|item| !item.is_read_only());
+        ActionMenu { actions, cursor: ListCursor::default(), is_effect_shown: false, forecast: None }
+    }
+
+    pub fn items(&self) -> &[MenuItem] {
+        &self.actions.items
+    }
+
+    fn selected(&self) -> &MenuItem {
+        &self.items()[self.cursor.index]
+    }
+
+    fn select(&mut self, index: usize) -> Vec<Cmd> {
+        self.is_effect_shown &= index == self.cursor.index;
+        self.cursor.index = index;
+        self.request_preview()
     }
 
     /// Requests the effect of the selected item.
     pub(crate) fn request_preview(&self) -> Vec<Cmd> {
-        match self.items.get(self.list.index).map(|item| &item.cmd) {
-            Some(Cmd::Run(line)) => vec![Cmd::RequestForecast(line.clone())],
+        match &self.selected().cmd {
+            Cmd::Run(line) => vec![Cmd::RequestForecast(line.clone())],
             _ => Vec::new(),
         }
     }
@@ -68,84 +109,65 @@ impl ActionMenu {
         self.forecast = Some(forecast);
     }
 
+    pub(crate) fn keys(&self) -> Vec<KeyLabel<'static>> {
+        let enter = match self.selected() {
+            item if item.is_read_only() => "choose",
+            _ if self.is_effect_shown => "do it",
+            _ => "what it would do",
+        };
+        vec![(ENTER, enter), ("Esc", "close")]
+    }
+
     pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
-        let key = vim_keys_as_arrows(key);
         match key.code {
             KeyCode::Esc => DialogResponse::close(),
-            KeyCode::Enter => match self.items.get(self.list.index) {
-                Some(item) if self.is_effect_shown || item.is_read_only() => {
-                    DialogResponse::close_with(item.cmd.clone())
-                }
-                Some(_) => {
-                    self.is_effect_shown = true;
-                    DialogResponse { close: false, cmds: self.request_preview() }
-                }
-                None => DialogResponse::close(),
-            },
-            KeyCode::Char(typed) => match self.items.iter().find(|item| item.key == typed) {
+            KeyCode::Enter if self.is_effect_shown || self.selected().is_read_only() => {
+                DialogResponse::close_with(self.selected().cmd.clone())
+            }
+            KeyCode::Enter => {
+                self.is_effect_shown = true;
+                DialogResponse { close: false, cmds: self.request_preview() }
+            }
+            KeyCode::Char(typed) => match self.items().iter().find(|item| item.key == Some(typed)) {
                 Some(item) => DialogResponse::close_with(item.cmd.clone()),
                 None => DialogResponse::stay_open(),
             },
-            KeyCode::Home | KeyCode::End => {
-                self.list.index = if key.code == KeyCode::Home { 0 } else { self.items.len().saturating_sub(1) };
-                self.is_effect_shown = false;
-                DialogResponse { close: false, cmds: self.request_preview() }
-            }
-            _ if move_selection_for_key(&mut self.list, self.items.len(), &key) => {
-                self.is_effect_shown = false;
-                DialogResponse { close: false, cmds: self.request_preview() }
-            }
             _ => DialogResponse::stay_open(),
         }
     }
 
-    /// Draws the list.
-    pub fn draw(&self, pen: &mut Pen<'_>, _view: &ClusterView, area: Rect) {
-        let enter = match self.items.get(self.list.index) {
-            Some(item) if item.is_read_only() => "show it",
-            _ if self.is_effect_shown => "do it",
-            _ => "what it would do",
-        };
-        let keys = [("↵", enter), ("↑ ↓", "choose"), ("Esc", "close")];
-        let height = self.items.len() as u16 + 8;
-        let inside = draw_dialog_frame(pen, area, 76.min(area.width), height, ColorRole::Focus, &self.title, &keys);
+    pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
-        let rows = usize::from(inside.height.saturating_sub(4)).max(1);
-        let shown = visible_range(0, self.list.index, rows, self.items.len());
-        let mut y = inside.y;
-        for (index, item) in self.items.iter().enumerate().skip(shown.first).take(shown.count) {
-            if index == self.list.index {
-                pen.draw_selection(inside, inside.x, y, ThemeBackgroundRole::Selection);
-            }
-            pen.draw_text(inside.x + 2, y, 1, item.key.encode_utf8(&mut [0; 4]), theme.bold(ColorRole::Focus));
-            pen.draw_text(inside.x + 5, y, 26, &item.text, theme.fg(ColorRole::Text));
-            pen.draw_text(inside.x + 32, y, inside.width.saturating_sub(32), &item.note, theme.fg(ColorRole::Dim));
-            y += 1;
-        }
-        pen.draw_hidden_row_count(inside.x + 5, y, inside.width, shown.below);
-        y += u16::from(shown.below > 0);
-        let line = match self.items.get(self.list.index).map(|item| &item.cmd) {
-            Some(Cmd::Run(line)) => line.as_str(),
-            _ => return,
-        };
+        let columns = vec![
+            Column::text("", 12, |item: &&MenuItem| {
+                Cell::new(item.text.as_str(), ColorRole::Text)
+                    .with_glyph(format!("{} ", item.key.unwrap_or(' ')), ColorRole::Focus)
+            })
+            .preferring(36),
+            Column::text("", 12, |item: &&MenuItem| Cell::new(item.note.as_str(), ColorRole::Dim)).priority(1),
+        ];
+        let list = List::new(columns, self.items()).with_cursor(&self.cursor, self.cursor.index);
+
+        let rect = dialog_rect(area, CELLS_MAX, list.full_height().saturating_add(EFFECT_ROWS + FRAME_ROWS));
+        let inside = draw_dialog_frame(pen, rect, ColorRole::Focus, &self.actions.title);
+        let rows = inside.height.saturating_sub(EFFECT_ROWS).max(1);
+        let list_area = Rect { x: inside.x - 1, width: inside.width + 2, height: rows, ..inside };
+        list.interactive(&LIST, ListFocus::Focused).draw(pen, list_area);
+
+        let Cmd::Run(line) = &self.selected().cmd else { return };
+        let mut lines = vec![Vec::new()];
         if self.is_effect_shown {
-            let again = [
+            lines[0] = vec![
                 styled("press ", theme.fg(ColorRole::Dim)),
-                styled(glyphs::ENTER, theme.badge_style(ColorRole::Focus)),
+                styled(ENTER, theme.badge_style(ColorRole::Focus)),
                 styled(format!(" again to run: {line}"), theme.bold(ColorRole::Text)),
             ];
-            pen.draw_styled(inside.x, y + 1, inside.width, &again);
-            y += 1;
+            pen.record_key(Rect { y: list_area.bottom(), height: 1, ..inside }, ENTER);
         }
-        let forecast = self.forecast.as_ref().filter(|forecast| forecast.line == line);
-        let Some(consequence) = forecast.and_then(|forecast| forecast.effect.as_ref()) else { return };
-        let (role, glyph) = severity_color_and_glyph(consequence.severity);
-        for (row, text) in wrap(&consequence.text, inside.width.saturating_sub(2)).into_iter().take(3).enumerate() {
-            let at = y + 1 + row as u16;
-            if at < inside.bottom() {
-                let mark = if row == 0 { glyph } else { " " };
-                pen.draw_styled(inside.x, at, inside.width, &[styled(format!("{mark} {text}"), theme.fg(role))]);
-            }
+        let forecast = self.forecast.iter().filter(|forecast| forecast.line == *line);
+        lines.extend(forecast.flat_map(|forecast| effect_lines(theme, forecast, rect.width - FRAME_COLUMNS)));
+        for (line, y) in lines.iter().zip(list_area.bottom()..inside.bottom()) {
+            pen.draw_styled(inside.x, y, inside.width, line);
         }
     }
 }

@@ -1,46 +1,42 @@
-//! Dialogs above a screen, a file for each: state, keys, drawing.
+//! Dialogs above a screen, a file for each: state, keys, drawing. All that have fields are one [`form::Form`].
 //!
-//! Invariants: the top dialog gets all keys. `Esc` closes it and changes nothing. A dialog greys out the body, but not
-//! the header and the hints. Its last row has its own keys.
+//! Invariants: the top dialog gets all keys, and the key bar shows them. `Esc` closes it and changes nothing. Everything that it
+//! offers can be clicked.
 
 pub(crate) mod confirm;
 pub(crate) mod explain;
-pub(crate) mod fault_form;
-mod fields;
-pub(crate) mod form;
-pub(crate) mod group_reset;
+pub mod form;
+pub(crate) mod forms;
 pub mod help;
 mod masking;
 pub(crate) mod menu;
+pub(crate) mod output;
 pub(crate) mod palette;
-pub(crate) mod tail;
 pub mod toast;
 
-use super::list::{ListState, SelectionMove};
+use super::list::{SelectionMove, draw_scrollbar};
 use super::msg::DialogResponse;
-use super::pen::{Pen, StyledText, styled};
+use super::pen::{KEY_GAP, KeyLabel, Pen, StyledText, styled, truncate_partition_name, width};
+use super::regions::Target;
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::input::{KeyCode, KeyEvent};
 use kafkarium_view::{ClusterView, ExplanationSubject};
-use ratatui::layout::Rect;
-use tui_input::Input;
+use ratatui::layout::{Margin, Rect};
+use std::ops::Range;
+
+/// The cells that the border of a dialog and its padding take of its width, and of its height.
+const FRAME_COLUMNS: u16 = 4;
+const FRAME_ROWS: u16 = 2;
 
 /// The screen around a dialog when it gets a key: the scroll range of a text depends on it.
 #[derive(Debug, Clone, Copy)]
 pub struct DialogContext<'a> {
-    pub terminal: Rect,
+    /// The area for dialogs.
+    pub area: Rect,
     /// The view on the screen.
     pub view: &'a ClusterView,
     /// Colours.
     pub theme: &'a Theme,
-}
-
-impl DialogContext<'_> {
-    /// The area for dialogs: the body between header and hints.
-    fn body_area(&self) -> Rect {
-        let Rect { x, y, width, height } = self.terminal;
-        Rect { x, y: y + 1, width, height: height.saturating_sub(2) }
-    }
 }
 
 /// A dialog.
@@ -52,23 +48,48 @@ pub enum Dialog {
     Help(help::HelpDialog),
     /// `w`: its subject, and the scroll position.
     Explain(ExplanationSubject, usize),
-    /// Produce, consume, new topic.
-    Form(Box<form::TopicActionForm>),
-    /// Faults of a link, a disk or a clock; an ACL, a quota, a password.
-    Fault(Box<fault_form::CommandForm>),
-    /// The offsets of a group.
-    GroupReset(Box<group_reset::GroupResetForm>),
+    Form(Box<form::Form>),
     /// `x`, and the choice of a link to cut.
     Menu(menu::ActionMenu),
     /// A question before something that cannot be undone.
     Confirm(confirm::ConfirmDialog),
-    /// Records of a topic as they come.
-    Tail(Box<tail::TopicTailDialog>),
     /// The output of a command.
-    Output(confirm::CommandOutputDialog),
+    Output(output::CommandOutputDialog),
 }
 
 impl Dialog {
+    /// Its keys for the key bar.
+    pub(crate) fn keys(&self, view: &ClusterView) -> Vec<KeyLabel<'static>> {
+        match self {
+            Dialog::Palette(palette) => palette.keys(),
+            Dialog::Help(help) => help.keys(),
+            Dialog::Explain(..) => explain::keys(view),
+            Dialog::Form(form) => form.keys(),
+            Dialog::Menu(menu) => menu.keys(),
+            Dialog::Confirm(confirm) => confirm.keys(),
+            Dialog::Output(_) => vec![("y", "copy"), ("Esc", "close")],
+        }
+    }
+
+    /// Whether a text field has the focus.
+    pub(crate) fn is_typing(&self) -> bool {
+        match self {
+            Dialog::Palette(_) | Dialog::Help(_) => true,
+            Dialog::Form(form) => form.is_typing(),
+            Dialog::Confirm(confirm) => confirm.typed_name.is_some(),
+            Dialog::Explain(..) | Dialog::Menu(_) | Dialog::Output(_) => false,
+        }
+    }
+
+    /// The move of a key in the dialog's list, if it has one.
+    pub(crate) fn list_move(&self, key: &KeyEvent) -> Option<SelectionMove> {
+        match self {
+            Dialog::Palette(palette) => palette.list_move(key),
+            Dialog::Menu(_) => SelectionMove::from_pager_key(vim_keys_as_arrows(key).code),
+            _ => None,
+        }
+    }
+
     /// A key for this dialog.
     pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogResponse {
         match self {
@@ -76,74 +97,113 @@ impl Dialog {
             Dialog::Help(help) => help.on_key(key, context),
             Dialog::Explain(about, scroll) => explain::on_key(about, scroll, key, context),
             Dialog::Form(form) => form.on_key(key),
-            Dialog::Fault(form) => form.on_key(key),
-            Dialog::GroupReset(form) => form.on_key(key),
             Dialog::Menu(menu) => menu.on_key(key),
             Dialog::Confirm(confirm) => confirm.on_key(key),
-            Dialog::Tail(tail) => tail.on_key(key),
-            Dialog::Output(output) => output.on_key(key, context.terminal.width),
+            Dialog::Output(output) => output.on_key(key, context.area),
         }
     }
 
     pub(crate) fn on_paste(&mut self, text: &str) -> DialogResponse {
-        let line = join_lines(text);
         match self {
-            Dialog::Palette(palette) => palette.on_paste(&line),
-            Dialog::Form(form) => form.on_paste(text),
-            Dialog::Fault(form) => form.on_paste(&line),
-            Dialog::GroupReset(form) => form.on_paste(&line),
-            Dialog::Confirm(confirm) => {
-                confirm.on_paste(&line);
-                DialogResponse::stay_open()
-            }
-            _ => DialogResponse::stay_open(),
+            Dialog::Palette(palette) => return palette.on_paste(&join_lines(text)),
+            Dialog::Form(form) => return form.on_paste(text),
+            Dialog::Confirm(confirm) => confirm.on_paste(&join_lines(text)),
+            Dialog::Help(help) => help.on_paste(&join_lines(text)),
+            Dialog::Explain(..) | Dialog::Menu(_) | Dialog::Output(_) => {}
         }
+        DialogResponse::stay_open()
     }
 
-    /// Draws the dialog over `area`, the body between header and hints.
+    /// Draws the dialog over `area`.
     pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         match self {
             Dialog::Palette(palette) => palette.draw(pen, area),
             Dialog::Help(help) => help.draw(pen, view, area),
             Dialog::Explain(about, scroll) => explain::draw_explanation(pen, about, *scroll, view, area),
             Dialog::Form(form) => form.draw(pen, view, area),
-            Dialog::Fault(form) => form.draw(pen, area),
-            Dialog::GroupReset(form) => form.draw(pen, area),
-            Dialog::Menu(menu) => menu.draw(pen, view, area),
+            Dialog::Menu(menu) => menu.draw(pen, area),
             Dialog::Confirm(confirm) => confirm.draw(pen, area),
-            Dialog::Tail(tail) => tail.draw(pen, view, area),
             Dialog::Output(output) => output.draw(pen, area),
         }
     }
 }
 
-/// A dialog of about `width` × `height` in the middle of `area`, emptied, framed, with its keys in the last row.
-/// Returns the inside above the keys, one column away from the border.
-pub(crate) fn draw_dialog_frame(
-    pen: &mut Pen<'_>,
-    area: Rect,
-    width: u16,
-    height: u16,
-    role: ColorRole,
-    title: &str,
-    keys: &[(&str, &str)],
-) -> Rect {
-    let theme = pen.theme;
+/// The place of a dialog of at most `width` × `height` in the middle of `area`.
+fn dialog_rect(area: Rect, width: u16, height: u16) -> Rect {
     let width = width.min(area.width);
     let height = height.min(area.height);
-    let rect = Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height };
+    Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height }
+}
+
+/// Empties the place of a dialog and frames it. Returns the inside, one column away from the border.
+fn draw_dialog_frame(pen: &mut Pen<'_>, rect: Rect, role: ColorRole, title: &str) -> Rect {
+    let theme = pen.theme;
     pen.clear(rect, ThemeBackgroundRole::Raised);
-    let inside = pen.draw_border(rect, theme.fg(role), false, &[styled(title, theme.bold(role))], &[]);
-    let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    if inside.height < 2 {
-        return inside;
+    pen.record(rect, || Target::Dialog);
+
+    let title = truncate_partition_name(title, rect.width.saturating_sub(FRAME_COLUMNS));
+    pen.draw_border(rect, theme.fg(role), false, &[styled(title, theme.bold(role))], &[]).inner(Margin::new(1, 0))
+}
+
+/// `[ ↵ Create ]`
+struct Button<'a> {
+    key: &'a str,
+    label: &'a str,
+    role: ColorRole,
+}
+
+impl Button<'_> {
+    /// The button that changes nothing.
+    fn safe(label: &str) -> Button<'_> {
+        Button { key: "Esc", label, role: ColorRole::Focus }
     }
-    let mut pieces: Vec<StyledText<'_>> = Vec::new();
-    for (key, label) in keys {
-        pieces.extend(theme.styled_key_hint(*key, format!(" {label}   ")));
+}
+
+/// Draws buttons at the right end of a row. Returns where they begin.
+fn draw_buttons(pen: &mut Pen<'_>, row: Rect, buttons: &[Button<'_>]) -> u16 {
+    let theme = pen.theme;
+    let mut start = row.right();
+    let mut end = row.right();
+    for Button { key, label, role } in buttons.iter().rev() {
+        let pieces = [
+            styled("[ ", theme.fg(ColorRole::Dim)),
+            styled(*key, theme.bold(*role)),
+            styled(format!(" {label}"), theme.fg(if *role == ColorRole::Dim { *role } else { ColorRole::Text })),
+            styled(" ]", theme.fg(ColorRole::Dim)),
+        ];
+        start = pen.draw_styled_right(row.x, end, row.y, &pieces);
+        pen.record_key(Rect { x: start, width: end - start, ..row }, key);
+        end = start.saturating_sub(KEY_GAP).max(row.x);
     }
-    pen.draw_styled(inside.x, inside.bottom() - 1, inside.width, &pieces);
-    Rect { height: inside.height - 1, ..inside }
+    start
+}
+
+/// Draws the lines of a dialog from a scroll position on, with a scrollbar, and the number of further lines on the border below.
+/// Returns the lines that are visible.
+fn draw_scrolled_lines(pen: &mut Pen<'_>, inside: Rect, lines: &[Vec<StyledText<'_>>], scroll: usize) -> Range<usize> {
+    // The terminal may have become larger since the last key.
+    let rows = usize::from(inside.height).min(lines.len());
+    let first = scroll.min(lines.len() - rows);
+    let visible = first..first + rows;
+    for (y, line) in (inside.y..).zip(&lines[visible.clone()]) {
+        pen.draw_styled(inside.x, y, inside.width, line);
+    }
+    if rows == lines.len() {
+        return visible;
+    }
+
+    draw_scrollbar(pen, Rect { x: inside.right(), width: 1, ..inside }, &visible, lines.len());
+    let position = format!(" lines {}–{} of {} ", visible.start + 1, visible.end, lines.len());
+    let x = pen.draw_text_right(inside.x, inside.right(), inside.bottom(), &position, pen.theme.fg(ColorRole::Dim));
+
+    let mut keys = Vec::from_iter((visible.start > 0).then_some(("PgUp", "back")));
+    keys.extend((visible.end < lines.len()).then_some(("PgDn", "more")));
+    let cells = pen.keys_width(&keys) + width("  ");
+    if inside.x + cells <= x {
+        pen.draw_repeated_glyph(inside.x, inside.bottom(), cells, " ", pen.theme.fg(ColorRole::Dim));
+        pen.draw_keys(inside.x + 1, inside.bottom(), cells, &keys);
+    }
+    visible
 }
 
 /// Pasted text with uniform line ends: terminals have three kinds. Other control characters are removed.
@@ -157,59 +217,12 @@ fn join_lines(text: &str) -> String {
     normalize_newlines(text).trim_end_matches('\n').replace(['\n', '\t'], " ")
 }
 
-/// The symbol for a line end in a field.
-const LINE_END: char = '¶';
-
-/// Draws a one-line text field with its cursor. Returns the column after the field.
-pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, focused: bool) -> u16 {
-    let theme = pen.theme;
-    // The shown text is as long as the real one, so that the cursor is at its place.
-    let printable = |character: char| match character {
-        '\n' => LINE_END,
-        other if other.is_control() => ' ',
-        other => other,
-    };
-    let printable: String = input.value().chars().map(printable).collect();
-    let input = &Input::new(printable).with_cursor(input.cursor());
-    if focused {
-        pen.set_background(Rect { x, y, width: cells, height: 1 }, ThemeBackgroundRole::Selection);
-    }
-    let inner = cells.saturating_sub(1);
-    let scroll = input.visual_scroll(usize::from(inner));
-    let mut skipped = 0;
-    let shown: String = input
-        .value()
-        .chars()
-        .skip_while(|character| {
-            let skip = skipped < scroll;
-            skipped += unicode_width::UnicodeWidthChar::width(*character).unwrap_or(0);
-            skip
-        })
-        .collect();
-    pen.draw_clipped(x, y, inner, &shown, theme.bold(ColorRole::Text));
-    if focused {
-        let at = x + u16::try_from(input.visual_cursor().max(scroll) - scroll).unwrap_or(inner).min(inner);
-        let style = theme.fg(ColorRole::Text).add_modifier(ratatui::style::Modifier::REVERSED);
-        pen.buffer.set_style(Rect { x: at, y, width: 1, height: 1 }.intersection(pen.buffer.area), style);
-    }
-    x + cells
-}
-
 /// The scroll position of a text after a key, if the key scrolls; `visible_rows` lines are visible.
-pub(crate) fn scroll_for_key(now: usize, key: &KeyEvent, lines: usize, visible_rows: usize) -> Option<usize> {
+fn scroll_for_key(now: usize, key: &KeyEvent, lines: usize, visible_rows: u16) -> Option<usize> {
+    let visible_rows = usize::from(visible_rows);
     let positions = lines.saturating_sub(visible_rows) + 1;
-    Some(SelectionMove::from_pager_key(key.code)?.target_index(
-        now.min(positions - 1),
-        positions,
-        visible_rows.saturating_sub(1).max(1),
-    ))
-}
-
-/// Moves the selection of a dialog's list. Returns whether the key does that.
-pub(crate) fn move_selection_for_key(list: &mut ListState<()>, total: usize, key: &KeyEvent) -> bool {
-    let to = SelectionMove::from_dialog_key(key.code);
-    to.into_iter().for_each(|to| list.move_selection(to, total, 10, |_| Some(())));
-    to.is_some()
+    let page = visible_rows.saturating_sub(1).max(1);
+    Some(SelectionMove::from_pager_key(key.code)?.target_index(now.min(positions - 1), positions, page))
 }
 
 /// `j` and `k` as the arrow keys, in a dialog without a text field.

@@ -1,11 +1,11 @@
-//! Messages: the newest one has rows of its own above the hints, for six seconds. An error stays until `Esc` or the next message.
+//! Messages: the newest one has rows of its own above the key bar, for six seconds. An error stays until `Esc` or the next message.
 //!
 //! Invariant: a message covers nothing, because the layout makes room for it ([`Toast::height`]).
 
 use crate::glyphs;
 use crate::headline::sentence::HeadlineSeverity;
-use crate::pen::{Pen, styled, width, wrap};
-use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::pen::{KEY_GAP, Pen, styled, width, wrap};
+use crate::theme::ColorRole;
 use kafkarium_view::{BrokerId, PartitionName};
 use ratatui::layout::Rect;
 
@@ -61,15 +61,15 @@ impl Toast {
     /// The keys that act on it, each with its effect.
     fn key_hints(&self) -> &'static [(&'static str, &'static str)] {
         match self.level {
-            _ if self.has_jump_target() => &[("  '", " go there"), ("  Esc", " dismiss")],
-            HeadlineSeverity::Bad => &[("  Esc", " dismiss")],
+            _ if self.has_jump_target() => &[("'", "go there"), ("Esc", "dismiss")],
+            HeadlineSeverity::Bad => &[("Esc", "dismiss")],
             _ => &[],
         }
     }
 
     /// Its text at the left of the keys: title and body in one line if they fit.
     fn lines(&self, columns: u16) -> Vec<ToastLine> {
-        let hint_cells: u16 = self.key_hints().iter().map(|(key, label)| width(key) + width(label)).sum();
+        let hint_cells: u16 = self.key_hints().iter().map(|(key, label)| KEY_GAP + width(key) + 1 + width(label)).sum();
         let cells = columns.saturating_sub(TEXT_INDENT + hint_cells + 1);
         let line = |title: String, body: String| ToastLine { title, body };
         let is_single_line = !self.title.contains('\n') && !self.body.contains('\n');
@@ -89,8 +89,8 @@ impl Toast {
         lines
     }
 
-    /// Draws it into the rows that the layout has for it.
-    pub(crate) fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
+    /// Draws it into the rows that the layout has for it. Its keys work only while the screen has the focus.
+    pub(crate) fn draw(&self, pen: &mut Pen<'_>, area: Rect, has_keys: bool) {
         let theme = pen.theme;
         let (glyph, role) = match self.level {
             HeadlineSeverity::Good => (glyphs::DONE, ColorRole::Sync),
@@ -99,16 +99,15 @@ impl Toast {
             }
             HeadlineSeverity::Bad => (glyphs::DEAD, ColorRole::Dead),
         };
-        pen.clear(area, ThemeBackgroundRole::Raised);
         pen.draw_text(area.x + 1, area.y, 1, glyph, theme.bold(role));
 
         for (line, y) in self.lines(area.width).into_iter().zip(area.y..area.bottom()) {
             let pieces = [styled(line.title, theme.bold(role)), styled(line.body, theme.fg(ColorRole::Text))];
             pen.draw_styled(area.x + TEXT_INDENT, y, area.width - TEXT_INDENT, &pieces);
         }
-        let hints: Vec<_> =
-            self.key_hints().iter().flat_map(|(key, label)| theme.styled_key_hint(*key, *label)).collect();
-        pen.draw_styled_right(area.x, area.right() - 1, area.bottom() - 1, &hints);
+        if has_keys {
+            pen.draw_keys_right(area.x, area.right() - 1, area.bottom() - 1, self.key_hints());
+        }
     }
 }
 

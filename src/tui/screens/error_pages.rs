@@ -30,7 +30,7 @@ pub(crate) fn draw_terminal_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: 
     let theme = pen.theme;
     let now = format!("{} × {}", area.width, area.height);
     let min_size = format!("{} × {}", MIN_SIZE.0, MIN_SIZE.1);
-    let mut lines = vec![
+    let lines = [
         vec![styled("Too small to draw the cluster", theme.bold(ColorRole::Text))],
         vec![
             styled("now ", theme.fg(ColorRole::Dim)),
@@ -39,18 +39,18 @@ pub(crate) fn draw_terminal_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: 
             styled(min_size, theme.bold(ColorRole::Text)),
         ],
         vec![styled("The cluster keeps running.", theme.fg(ColorRole::Dim))],
-        vec![styled("q", theme.bold(ColorRole::Focus)), styled(" quit", theme.fg(ColorRole::Dim))],
     ];
-    if can_pause {
-        lines[3].extend(theme.styled_key_hint("    Space", " pause"));
-    }
+    let keys = [("q", "quit"), ("Space", "pause")];
+    let keys = if can_pause { &keys[..] } else { &keys[..1] };
+
     let spread = if area.height >= 9 { 2 } else { 1 };
-    let height = lines.len() as u16 * spread - (spread - 1);
+    let height = lines.len() as u16 * spread + 1;
     let mut y = area.y + area.height.saturating_sub(height) / 2;
     for line in &lines {
         pen.draw_styled_centered(area, y, line);
         y += spread;
     }
+    pen.draw_keys(area.x + area.width.saturating_sub(pen.keys_width(keys)) / 2, y, area.width, keys);
 }
 
 /// Draws the page for a port in use.

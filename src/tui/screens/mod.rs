@@ -9,7 +9,6 @@
 
 pub(crate) mod access;
 pub(crate) mod cluster;
-mod confirm_hint;
 pub mod error_pages;
 pub(crate) mod faults;
 pub mod groups;
@@ -25,16 +24,15 @@ pub(crate) mod wire;
 use super::headline::sentence::StatusHeadline;
 use super::key_binding::{KeyBinding, ScreenKeymap, help_only_binding};
 use super::layout::{ScreenLayout, TimelineHeight};
-use super::list::SelectionMove;
+use super::list::{self, SelectionMove};
 use super::model::Model;
 use super::msg::Cmd;
-use super::pen::Pen;
+use super::overlays::menu::Actions;
+use super::pen::{KeyLabel, Pen};
 use super::screen::Screen;
 use super::update::actions::dismiss_notices;
-use super::widgets::hints::KeyHintRow;
 use crate::input::KeyEvent;
 use kafkarium_view::{ClusterView, ViewRequest};
-use tui_input::Input;
 
 /// A press of the mouse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,16 +61,6 @@ impl MouseWheel {
     }
 }
 
-/// A filter while it is typed.
-#[derive(Debug, Clone, Copy)]
-pub struct FilterPrompt<'a> {
-    pub input: &'a Input,
-    /// How many rows match.
-    pub match_count: usize,
-    /// The effect of `Esc`, and other possible input.
-    pub escape_hint: &'static str,
-}
-
 /// Everything that defines a screen: its name, keys, help, event handlers and drawing functions.
 #[derive(Debug)]
 pub struct ScreenSpec {
@@ -96,20 +84,22 @@ pub struct ScreenSpec {
     pub on_key: fn(&mut Model, &KeyEvent) -> Option<Vec<Cmd>>,
     /// Handles pasted text.
     pub on_paste: fn(&mut Model, &str),
-    /// The filter, while it is typed.
-    pub filter_prompt: fn(&Model) -> Option<FilterPrompt<'_>>,
+    /// The keys of the key bar while the user types into a field of the screen.
+    pub typing_keys: fn(&Model) -> Option<&'static [KeyLabel<'static>]>,
+    /// How many items match the filter that is typed, if no list shows that.
+    pub match_count: fn(&Model) -> Option<usize>,
+    /// The commands on the selection. `x` lists them with the keys that are marked for its menu.
+    pub actions: fn(&Model) -> Actions,
     /// Handles a key of movement.
     pub on_move: fn(&mut Model, SelectionMove) -> Vec<Cmd>,
-    /// Handles a click in the body; `None`: there is nothing at this place.
+    /// Handles a click in a picture of the body; `None`: there is nothing at this place.
     pub on_click: fn(&mut Model, ScreenLayout, MouseClick) -> Option<Vec<Cmd>>,
-    /// Handles a turn of the wheel.
+    /// Handles a turn of the wheel outside of lists.
     pub on_wheel: fn(&mut Model, ScreenLayout, MouseWheel) -> Vec<Cmd>,
     /// Its headline if nothing is wrong; `None`: that of the cluster.
     pub headline: fn(&ClusterView) -> Option<StatusHeadline>,
     /// Draws it into the frame's body.
     pub draw: fn(&mut Pen<'_>, &Model, &ClusterView, ScreenLayout),
-    /// Draws its row of keys.
-    pub draw_hints: fn(&mut Pen<'_>, &Model, &ClusterView, ScreenLayout),
 }
 
 impl Screen {
@@ -162,16 +152,15 @@ const DEFAULTS: ScreenSpec = ScreenSpec {
     on_cluster_change: |_| {},
     on_key: |_, _| None,
     on_paste: |_, _| {},
-    filter_prompt: |_| None,
-    on_move: |_, _| Vec::new(),
+    typing_keys: |_| None,
+    match_count: |_| None,
+    actions: |_| Actions::default(),
+    on_move: list::input::move_in_focused,
     on_click: |_, _, _| None,
     // The wheel moves the selection, at any place.
     on_wheel: |model, _, wheel| (model.screen_spec().on_move)(model, wheel.to_selection_move()),
     headline: |_| None,
     draw: |_, _, _, _| {},
-    draw_hints: |pen, model, _, frame| {
-        KeyHintRow::draw_global_keys(pen, frame).draw_keys(pen, &model.screen_spec().keys.hints(model))
-    },
 };
 
 /// Opens a screen as it was.

@@ -2,7 +2,8 @@
 //! control sequences). The parser of crossterm is private, and reports the rest of a divided or unknown sequence as keys.
 //!
 //! Invariants: no byte of a sequence becomes a key, however reads divide it, and an unknown sequence is dropped whole. Only
-//! the first byte is ambiguous, because it is also the key Esc: it counts as that key after a timeout.
+//! the first two bytes are ambiguous, because they are also keys: they count as those after a timeout. Only a paste waits for its
+//! end without a limit. ESC before a key is never lost: the model decides whether it means Alt.
 //!
 //! Not here: reading, and the clock (`events`).
 
@@ -18,6 +19,10 @@ const PASTE_END: &[u8] = b"\x1b[201~";
 const ESCAPE_TIMEOUT: Duration = Duration::from_millis(60);
 /// The same where there is a reason to expect a sequence.
 pub(super) const SEQUENCE_TIMEOUT: Duration = Duration::from_millis(500);
+/// The same after the first two bytes of a sequence that have arrived together.
+const INTRODUCER_TIMEOUT: Duration = Duration::from_secs(1);
+/// No terminal pauses this long within a sequence, so later bytes are keys.
+const SEQUENCE_EXPIRY: Duration = Duration::from_secs(2);
 /// The most bytes of a sequence and of a paste that are kept. Further ones are dropped.
 const SEQUENCE_BYTES_MAX: usize = 64;
 const PASTE_BYTES_MAX: usize = 16 << 20;
@@ -47,12 +52,12 @@ enum State {
     LoneEscape {
         is_reported: bool,
     },
-    /// After ESC and a byte of a later read. The next byte shows whether they begin a sequence, or are two keys.
+    /// A read has ended with ESC and a byte that can begin a sequence. The next byte shows whether they begin a sequence, or are two keys.
     LateIntroducer {
         introducer: u8,
         is_reported: bool,
     },
-    /// After ESC and the byte that begins a control string. Alt with that key sends the same.
+    /// After ESC and the byte that begins a control string, in the same read.
     StringIntroducer(u8),
     /// Within `ESC [` or `ESC O`, up to the final byte.
     Sequence(u8),
@@ -75,12 +80,14 @@ pub(super) struct InputDecoder {
     state: State,
     /// The bytes of the unfinished character, sequence or paste.
     buffer: Vec<u8>,
+    /// Another ESC came before the present one, in the same read. Some terminals send Alt with an arrow in this way.
+    has_escape_prefix: bool,
     events: Vec<TerminalEvent>,
 }
 
 impl InputDecoder {
     pub(super) const fn new() -> InputDecoder {
-        InputDecoder { state: State::Ground, buffer: Vec::new(), events: Vec::new() }
+        InputDecoder { state: State::Ground, buffer: Vec::new(), has_escape_prefix: false, events: Vec::new() }
     }
 
     /// Decodes the bytes of one read, and returns the events that they complete.
@@ -93,35 +100,43 @@ impl InputDecoder {
         for byte in bytes {
             self.on_byte(*byte);
         }
-        if self.state == State::Escape {
-            self.state = State::LoneEscape { is_reported: false };
+
+        self.report_escape_prefix();
+        match self.state {
+            State::Escape => self.state = State::LoneEscape { is_reported: false },
+            State::Sequence(introducer) | State::StringIntroducer(introducer) if self.buffer.is_empty() => {
+                self.state = State::LateIntroducer { introducer, is_reported: false };
+            }
+            _ => {}
         }
         std::mem::take(&mut self.events)
     }
 
-    /// After how long without input [`InputDecoder::on_timeout`] is due; `None` if no byte is ambiguous.
+    /// After how long without input [`InputDecoder::on_timeout`] is due; `None` if nothing is unfinished.
     pub(super) fn timeout(&self) -> Option<Duration> {
         match self.state {
+            State::Ground | State::Paste { .. } => None,
             State::LoneEscape { is_reported: false } => Some(ESCAPE_TIMEOUT),
-            State::LateIntroducer { .. } => Some(SEQUENCE_TIMEOUT),
-            State::StringIntroducer(introducer) if introducer != b']' => Some(ESCAPE_TIMEOUT),
-            _ => None,
+            // The console sends no query whose response begins in this way.
+            State::LateIntroducer { introducer: b'P' | b'X' | b'^' | b'_', .. } => Some(ESCAPE_TIMEOUT),
+            State::LateIntroducer { is_reported: true, .. } => Some(SEQUENCE_TIMEOUT),
+            State::LateIntroducer { is_reported: false, .. } => Some(INTRODUCER_TIMEOUT),
+            _ => Some(SEQUENCE_EXPIRY),
         }
     }
 
-    /// Takes the ambiguous bytes for keys, and returns them.
+    /// Takes the ambiguous bytes for keys, and returns them. An unfinished sequence is dropped.
     pub(super) fn on_timeout(&mut self) -> Vec<TerminalEvent> {
         match self.state {
-            State::LoneEscape { is_reported } => {
-                self.report_escape(is_reported);
+            State::LoneEscape { is_reported: false } => {
+                self.report_escape(false);
                 self.state = State::LoneEscape { is_reported: true };
             }
             State::LateIntroducer { introducer, is_reported } => {
                 self.report_escape(is_reported);
                 self.on_key_byte(introducer, KeyModifiers::NONE);
             }
-            State::StringIntroducer(introducer) => self.on_key_byte(introducer, KeyModifiers::ALT),
-            _ => {}
+            _ => self.enter(State::Ground),
         }
         std::mem::take(&mut self.events)
     }
@@ -131,7 +146,14 @@ impl InputDecoder {
         self.buffer.clear();
     }
 
-    fn finish(&mut self, event: Option<TerminalEvent>) {
+    fn finish(&mut self, mut event: Option<TerminalEvent>) {
+        if let (Some(TerminalEvent::Key(key)), State::Sequence(_)) = (&mut event, self.state)
+            && std::mem::take(&mut self.has_escape_prefix)
+        {
+            key.modifiers |= KeyModifiers::AFTER_ESCAPE;
+        }
+
+        self.report_escape_prefix();
         self.events.extend(event);
         self.enter(State::Ground);
     }
@@ -139,6 +161,12 @@ impl InputDecoder {
     fn report_escape(&mut self, is_reported: bool) {
         if !is_reported {
             self.events.push(TerminalEvent::Key(KeyCode::Esc.into()));
+        }
+    }
+
+    fn report_escape_prefix(&mut self) {
+        if std::mem::take(&mut self.has_escape_prefix) {
+            self.report_escape(false);
         }
     }
 
@@ -154,13 +182,17 @@ impl InputDecoder {
             State::Character(modifiers) => self.on_continuation_byte(byte, modifiers),
 
             State::Escape => match byte {
-                ESC => self.report_escape(false),
+                ESC => {
+                    self.report_escape_prefix();
+                    self.has_escape_prefix = true;
+                }
                 b'[' | b'O' => self.enter(State::Sequence(byte)),
                 b']' | b'P' | b'X' | b'^' | b'_' => self.enter(State::StringIntroducer(byte)),
-                _ => self.on_key_byte(byte, KeyModifiers::ALT),
+                _ => self.on_key_byte(byte, KeyModifiers::AFTER_ESCAPE),
             },
             State::LoneEscape { is_reported } => match byte {
-                b'[' | b'O' | b']' | b'P' => self.enter(State::LateIntroducer { introducer: byte, is_reported }),
+                b'[' | b'O' | b']' => self.enter(State::LateIntroducer { introducer: byte, is_reported }),
+                b'P' if !is_reported => self.enter(State::LateIntroducer { introducer: byte, is_reported }),
                 _ => {
                     self.report_escape(is_reported);
                     self.on_key_byte(byte, KeyModifiers::NONE);
@@ -177,8 +209,11 @@ impl InputDecoder {
                 self.on_byte(byte);
             }
             State::StringIntroducer(introducer) => {
-                let is_string = introducer != b']' || continues_sequence(introducer, byte);
-                self.enter(if is_string { State::String } else { State::Ground });
+                if introducer != b']' || continues_sequence(introducer, byte) {
+                    self.enter(State::String);
+                } else {
+                    self.on_key_byte(introducer, KeyModifiers::AFTER_ESCAPE);
+                }
                 self.on_byte(byte);
             }
 
@@ -386,14 +421,24 @@ mod tests {
         }
     }
 
-    /// The events of some reads. An empty one is a pause beyond any timeout.
+    /// Stands for a pause of ten seconds.
+    const LONG_PAUSE: &[u8] = b"(pause)";
+
+    /// The events of some reads. An empty one is a pause of 0.6 s.
     fn decode(reads: &[&[u8]]) -> String {
         let mut decoder = InputDecoder::new();
         let mut events = Vec::new();
         for read in reads {
-            match read {
-                [] if decoder.timeout().is_some() => events.extend(decoder.on_timeout()),
-                _ => events.extend(decoder.decode(read)),
+            let pause = match *read {
+                [] => Duration::from_millis(600),
+                LONG_PAUSE => Duration::from_secs(10),
+                bytes => {
+                    events.extend(decoder.decode(bytes));
+                    continue;
+                }
+            };
+            while decoder.timeout().is_some_and(|timeout| timeout < pause) {
+                events.extend(decoder.on_timeout());
             }
         }
         events.iter().map(describe).collect::<Vec<_>>().join(" ")
@@ -451,9 +496,35 @@ mod tests {
         assert_eq!(decode(&[b"\x1b", b"q"]), "Esc Char('q')");
         assert_eq!(decode(&[b"\x1b", b"", b"[", b""]), "Esc Char('[')");
         assert_eq!(decode(&[b"\x1b", b"]]"]), "Esc Char(']') Char(']')");
-        assert_eq!(decode(&[b"\x1b\r\x1b\x7fK\x03"]), "ALT+Enter ALT+Backspace SHIFT+Char('K') CONTROL+Char('c')");
-        assert_eq!(decode(&[b"\x1b]q\x1bP", b"", b"q"]), "Char('q') SHIFT+ALT+Char('P') Char('q')");
+        assert_eq!(
+            decode(&[b"\x1b]q\x1bP", b"", b"q"]),
+            "AFTER_ESCAPE+Char(']') Char('q') Esc SHIFT+Char('P') Char('q')"
+        );
         assert_eq!(decode(&[b"\xffq\x1b[[A"]), "Char('q') F(1)");
+    }
+
+    #[test]
+    fn esc_and_a_key_in_one_read_both_arrive() {
+        assert_eq!(decode(&[b"\x1b5\x1b\x7f"]), "AFTER_ESCAPE+Char('5') AFTER_ESCAPE+Backspace");
+        assert_eq!(decode(&[b"\x1b\x1b[D\x1b\x1bOA"]), "AFTER_ESCAPE+Left AFTER_ESCAPE+Up");
+        assert_eq!(decode(&[b"\x1b\x1b\x1bq"]), "Esc Esc AFTER_ESCAPE+Char('q')");
+        assert_eq!(decode(&[b"\x1b\x1b[<0;3;4M\x1b\x1b", b""]), "Esc Down(Left) 2,3 Esc Esc");
+
+        for key in b' '..=b'~' {
+            let alone = decode(&[&[key]]);
+            let together = decode(&[&[ESC, key], LONG_PAUSE]);
+            assert!(together == format!("Esc {alone}") || together.replace("AFTER_ESCAPE+", "") == alone, "{together}");
+        }
+    }
+
+    #[test]
+    fn old_bytes_swallow_no_later_keys() {
+        for start in ["\x1b", "\x1b[1;", "\x1b]11;rgb", "\x1bP>|", "\x1b[M "] {
+            for keys in ["P2", "[2", "]1", "OA"] {
+                let events = decode(&[start.as_bytes(), LONG_PAUSE, keys.as_bytes()]);
+                assert!(events.ends_with(&decode(&[keys.as_bytes()])), "{start:?} {keys}: {events}");
+            }
+        }
     }
 
     #[test]

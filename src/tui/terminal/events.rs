@@ -27,7 +27,7 @@ impl InputReader {
     fn time_until_timeout(&self) -> Option<Duration> {
         let timeout = self.decoder.timeout()?;
         let expects_response = self.queried_at.is_some_and(|at| at.elapsed() < RESPONSE_TIMEOUT);
-        let timeout = if expects_response { SEQUENCE_TIMEOUT } else { timeout };
+        let timeout = if expects_response { timeout.max(SEQUENCE_TIMEOUT) } else { timeout };
         Some(timeout.saturating_sub(self.read_at?.elapsed()))
     }
 }
@@ -53,6 +53,11 @@ pub(super) fn read(limit: Duration) -> io::Result<Vec<TerminalEvent>> {
     if !wait_for_input(limit)? {
         let is_timed_out = reader.time_until_timeout() == Some(Duration::ZERO);
         return Ok(if is_timed_out { reader.decoder.on_timeout() } else { Vec::new() });
+    }
+
+    // The process was stopped while it waited, and now runs in the background. Reading would stop it again.
+    if !super::is_in_foreground() {
+        return Ok(Vec::new());
     }
 
     let mut bytes = [0; 4_096];

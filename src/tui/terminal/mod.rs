@@ -65,7 +65,7 @@ pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
 
 /// Restores the terminal, at any time and repeatedly. Errors are ignored: no caller could handle them.
 pub fn restore() {
-    if !ACTIVE.swap(false, Ordering::SeqCst) {
+    if !ACTIVE.swap(false, Ordering::SeqCst) || !is_in_foreground() {
         return;
     }
     let mut out = io::stdout();
@@ -76,6 +76,12 @@ pub fn restore() {
     for panic in panics {
         let _ = writeln!(escape::sanitized_stderr(), "{panic}");
     }
+}
+
+/// Whether the process may use the terminal. In the background the shell has it, and using it stops the process (SIGTTOU).
+fn is_in_foreground() -> bool {
+    // Without job control the query fails.
+    rustix::termios::tcgetpgrp(io::stdin()).ok().is_none_or(|group| group == rustix::process::getpgrp())
 }
 
 /// Handles the mouse, or leaves it to the terminal.

@@ -41,6 +41,8 @@ use std::time::{Duration, Instant};
 const REMOTE_LATENCY_MS: u64 = 80;
 /// The least time between two frames on a remote terminal.
 const REMOTE_FRAME_TIME: Duration = Duration::from_millis(100);
+/// How often a console in the background checks whether it has the terminal again. `fg` sends no signal to a running job.
+const BACKGROUND_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How the console is to look and behave.
 #[derive(Debug, Clone)]
@@ -180,7 +182,7 @@ fn port_prompt_loop(
     let mut screen = TerminalRenderer::new()?;
     loop {
         screen.draw(|area, buffer| {
-            let mut pen = Pen { buffer, theme: &theme };
+            let mut pen = Pen::new(buffer, &theme);
             pen.clear(area, theme::ThemeBackgroundRole::Canvas);
             error_pages::draw_port_in_use(&mut pen, area, page);
             downgrade_for_terminal(&theme, buffer);
@@ -196,6 +198,7 @@ fn port_prompt_loop(
             let TerminalEvent::Key(key) = event else { continue };
             let control = key.modifiers.contains(KeyModifiers::CONTROL);
             match (key.code, page.free) {
+                _ if key.modifiers.contains(KeyModifiers::AFTER_ESCAPE) => return Ok(PortInUseChoice::Quit),
                 (KeyCode::Enter, Some((first, _))) => return Ok(PortInUseChoice::UseFrom(first)),
                 (KeyCode::Char('r'), _) => return Ok(PortInUseChoice::TryAgain),
                 (KeyCode::Char('q') | KeyCode::Esc, _) => return Ok(PortInUseChoice::Quit),
@@ -279,6 +282,8 @@ struct ConsoleApp {
     lessons_file: Option<PathBuf>,
     /// What that file contains.
     saved_scores: LessonScores,
+    /// The process was stopped, and has not taken over the terminal again.
+    was_stopped: bool,
 }
 
 impl ConsoleApp {
@@ -338,6 +343,7 @@ impl ConsoleApp {
             quit_flag: options.quit_flag,
             lessons_file: options.lessons_file,
             saved_scores,
+            was_stopped: false,
         })
     }
 
@@ -349,6 +355,25 @@ impl ConsoleApp {
         // A query of the terminal has drawn a glyph somewhere, and blank cells of the first frame would not erase it.
         self.screen.clear()?;
         loop {
+            for signal in signals.try_iter() {
+                match signal {
+                    UnixSignal::Terminate => return Ok(ConsoleExitReason::Terminated),
+                    UnixSignal::HangUp => return Ok(ConsoleExitReason::TerminalGone),
+                    UnixSignal::Continue => self.was_stopped = true,
+                    UnixSignal::Resize => self.driver.request_frame(),
+                }
+            }
+            if self.was_stopped && !terminal::is_in_foreground() {
+                if self.quit_flag.load(Ordering::Acquire) {
+                    return Ok(ConsoleExitReason::Quit);
+                }
+                std::thread::sleep(BACKGROUND_POLL_INTERVAL);
+                continue;
+            }
+            if std::mem::take(&mut self.was_stopped) {
+                self.reenter_terminal()?;
+            }
+
             // All waiting events are handled before the next frame.
             let mut waiting = events::read(self.driver.input_timeout(self.started_at.elapsed()))?;
             while !waiting.is_empty() {
@@ -358,16 +383,10 @@ impl ConsoleApp {
                         return Ok(ConsoleExitReason::Quit);
                     }
                 }
-                waiting = events::read(Duration::ZERO)?;
+                waiting = if self.was_stopped { Vec::new() } else { events::read(Duration::ZERO)? };
             }
-
-            for signal in signals.try_iter() {
-                match signal {
-                    UnixSignal::Terminate => return Ok(ConsoleExitReason::Terminated),
-                    UnixSignal::HangUp => return Ok(ConsoleExitReason::TerminalGone),
-                    UnixSignal::Continue => self.reenter_terminal()?,
-                    UnixSignal::Resize => self.driver.request_frame(),
-                }
+            if self.was_stopped {
+                continue;
             }
 
             self.driver.poll_cluster(backend, self.started_at.elapsed());
@@ -446,7 +465,8 @@ impl ConsoleApp {
             Cmd::Redraw => return self.screen.clear().map(|()| None),
             Cmd::Suspend => {
                 terminal::suspend_process();
-                return self.reenter_terminal().map(|()| None);
+                self.was_stopped = true;
+                return Ok(None);
             }
             _ => return Ok(None),
         }))

@@ -6,10 +6,13 @@ use crate::attached;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::form::{TopicActionForm, TopicFormKind};
+use crate::overlays::confirm::ConfirmDialog;
+use crate::overlays::form::Form;
+use crate::overlays::forms::{consume, produce, topic};
 use crate::overlays::toast::Toast;
-use crate::overlays::{Dialog, confirm, help, palette};
+use crate::overlays::{Dialog, help, palette};
 use crate::screen::Screen;
+use crate::screens::groups;
 use kafkarium_command::ClientLibrary;
 use kafkarium_view::ExplanationSubject;
 use std::path::PathBuf;
@@ -36,7 +39,7 @@ pub(super) fn push_toast(model: &mut Model, toast: Toast) {
     }
 }
 
-/// Removes the effect in the hint row, or else the messages. Returns whether there was something.
+/// Removes the effect above the key bar, or else the messages. Returns whether there was something.
 pub(crate) fn dismiss_notices(model: &mut Model) -> bool {
     if model.pending_confirm.take().is_some() {
         return true;
@@ -71,7 +74,7 @@ pub(crate) fn toggle_presenter(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     let (title, body) = match model.is_presenting {
-        true => ("Presenting: the last row shows each key.", "P ends it."),
+        true => ("Presenting: each key is shown above the key bar.", "P ends it."),
         false => ("Presenter mode has ended.", ""),
     };
     show_toast(model, HeadlineSeverity::Good, title.into(), body.into());
@@ -84,16 +87,7 @@ pub(crate) fn quit(model: &mut Model) -> Vec<Cmd> {
     if model.overlays.iter().any(|overlay| matches!(overlay, Dialog::Confirm(ask) if ask.cmd == Cmd::Quit)) {
         return vec![Cmd::Quit];
     }
-    model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
-        title: "Quit?".into(),
-        text: loses,
-        kafka_command: String::new(),
-        key: 'q',
-        verb: "quit",
-        cmd: Cmd::Quit,
-        confirmation: None,
-        is_exit_prompt: false,
-    }));
+    model.overlays.push(Dialog::Confirm(ConfirmDialog::new("Quit?".into(), loses, ("q", "quit"), Cmd::Quit)));
     Vec::new()
 }
 
@@ -105,19 +99,29 @@ pub(crate) fn open_palette(model: &mut Model, line: &str) -> Vec<Cmd> {
     requests
 }
 
+/// Opens a form, and requests what it needs.
+pub(crate) fn open_form(model: &mut Model, form: Form) -> Vec<Cmd> {
+    if form.changes_cluster() && reject_if_read_only(model) {
+        return Vec::new();
+    }
+    let requests = form.requests();
+    model.overlays.push(Dialog::Form(Box::new(form)));
+    requests
+}
+
 /// Opens the form that produces to the visible topic.
 pub(crate) fn open_produce_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicFormKind::Produce)
+    open_form(model, produce::produce_form(&visible_topic(model), None, &model.schema_file_topics))
 }
 
 /// Opens the form that consumes the visible topic.
 pub(crate) fn open_consume_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicFormKind::Consume)
+    open_form(model, consume::consume_form(&visible_topic(model), &model.view))
 }
 
 /// Opens the form of a new topic.
 pub(crate) fn open_new_topic_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicFormKind::NewTopic)
+    open_form(model, topic::new_topic_form(&model.view))
 }
 
 /// Whether the cluster cannot be changed from here. Then a message gives the reason.
@@ -129,19 +133,19 @@ pub(crate) fn reject_if_read_only(model: &mut Model) -> bool {
     rejection.is_some()
 }
 
-fn open_form(model: &mut Model, kind: TopicFormKind) -> Vec<Cmd> {
-    if kind != TopicFormKind::Consume && reject_if_read_only(model) {
-        return Vec::new();
-    }
-    let here = match model.screen {
-        Screen::Topics if model.records.is_some() => model.records.as_ref().map(|messages| &*messages.topic),
-        Screen::Topics => model.topics.list.selected.as_deref(),
-        _ => model.cluster.list.selected.as_ref().map(|name| &*name.topic),
+/// The topic that the screen is about, else the first of a user; empty if there is none.
+fn visible_topic(model: &Model) -> Arc<str> {
+    let of_screen = match (model.screen, &model.records) {
+        (Screen::Topics, Some(records)) => Some(Arc::clone(&records.topic)),
+        (Screen::Topics, None) => model.topics.list.selected.clone(),
+        (Screen::Groups, _) => groups::selected_topic(model),
+        _ => None,
     };
-    let topic = here.filter(|_| kind != TopicFormKind::NewTopic).unwrap_or_default().to_owned();
-    let form = TopicActionForm::new(kind, &topic, &model.view).with_schema_files(&model.schema_file_topics);
-    model.overlays.push(Dialog::Form(Box::new(form)));
-    vec![Cmd::RequestTopics(String::new())]
+    let of_cluster = || {
+        let rows = model.view.rows.rows.iter().map(|row| &row.name).filter(|name| !name.is_internal());
+        model.cluster.list.selected.iter().chain(rows).next().map(|name| Arc::clone(&name.topic))
+    };
+    of_screen.or_else(of_cluster).unwrap_or_default()
 }
 
 /// Copies the bootstrap servers, if there are any.

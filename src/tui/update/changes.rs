@@ -1,30 +1,33 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command language.
 
-use super::actions::{open_new_topic_form, show_refusal};
-use crate::model::{Model, PendingKeyConfirm};
+use super::actions::show_refusal;
+use crate::key_binding::KeyBinding;
+use crate::model::{Model, PendingChange, PendingKeyConfirm};
 use crate::msg::{Cmd, CommandEffectPreview};
-use crate::overlays::fault_form::CommandForm;
-use crate::overlays::{Dialog, confirm, menu};
+use crate::overlays::Dialog;
+use crate::overlays::confirm::{ConfirmDialog, TypedName};
+use crate::overlays::menu::{ActionMenu, Actions, MenuItem};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
 use kafkarium_command::placement::format_kafka_reassign_flags;
-use kafkarium_command::values::ConsumeStartPosition;
+use kafkarium_command::values::{ConsumeStartPosition, RateTimeUnit, RecordRate};
 use kafkarium_command::{
-    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, ReassignCommand, TopicCommand, parse_line,
+    Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, ReassignCommand, TopicCommand, parse_line,
+    quote_word,
 };
 use kafkarium_view::{BrokerCard, BrokerState, ClusterView, CommandEffectSeverity, TailStart};
 
-/// How long the hint row shows an effect.
+/// How long the effect of a key is shown.
 const PREVIEW_TTL_MS: u64 = 10_000;
 /// How often the users of something are requested before it is destroyed.
 const PREVIEW_REFRESH_MS: u64 = 1_000;
 
-/// An old effect may no longer be true. It leaves the hint row, or is requested again if it has a button.
+/// An old effect may no longer be true. It disappears, or is requested again if it has a button.
 pub(crate) fn expire_pending_confirm(model: &mut Model) -> Option<Cmd> {
     let now_ms = model.now_ms;
     let expired = model.pending_confirm.take_if(|pending| now_ms.saturating_sub(pending.since_ms) >= PREVIEW_TTL_MS)?;
     model.is_in_page.then(|| {
-        let request = Cmd::RequestForecast(expired.forecast.line.clone());
+        let request = request_forecast(model, expired.key, expired.forecast.line.clone(), false);
         model.pending_confirm = Some(PendingKeyConfirm { since_ms: now_ms, ..expired });
         request
     })
@@ -33,9 +36,8 @@ pub(crate) fn expire_pending_confirm(model: &mut Model) -> Option<Cmd> {
 /// Requests the users again while the confirmation is open, because the lookup takes time.
 pub(crate) fn refresh_confirm_dialog(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
-    let Some(Dialog::Confirm(confirm::ConfirmDialog {
-        cmd: Cmd::Submit(line), confirmation: Some(confirmation), ..
-    })) = model.overlays.last_mut()
+    let Some(Dialog::Confirm(ConfirmDialog { cmd: Cmd::Submit(line), typed_name: Some(confirmation), .. })) =
+        model.overlays.last_mut()
     else {
         return Vec::new();
     };
@@ -53,16 +55,12 @@ pub(crate) fn open_fault_prompt(model: &mut Model) {
     model.last_fault_prompt = Some(prompt.id);
 
     let name = &model.view.host.name;
-    model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
-title: format!("{} on {name}?", prompt.line),
-text: format!("This runs your node command, which acts on the real servers of {name}. Later faults run without this question."),
-kafka_command: String::new(),
-key: 'D',
-verb: "run it",
-cmd: Cmd::ConfirmFaults(true),
-confirmation: Some(confirm::DeletionConfirmation::of_name(name)),
-is_exit_prompt: false,
-}));
+    let title = format!("{} on {name}?", prompt.line);
+    let text = format!(
+        "This runs your node command, which acts on the real servers of {name}. Later faults run without this question."
+    );
+    let question = ConfirmDialog::new(title, text, ("D", "run it"), Cmd::ConfirmFaults(true));
+    model.overlays.push(Dialog::Confirm(ConfirmDialog { typed_name: Some(TypedName::of(name)), ..question }));
 }
 
 /// The broker of the selected column.
@@ -71,7 +69,20 @@ pub(crate) fn selected_broker(model: &Model) -> Option<BrokerCard> {
     model.view.nodes().find(|card| card.id == id).cloned()
 }
 
-/// Selects the next broker, and requests the effect of killing it for the hint row.
+pub(crate) fn is_selected_broker_dead(model: &Model) -> bool {
+    selected_broker(model).is_some_and(|card| card.state.is_dead())
+}
+
+/// The label of `S` in the key bar.
+pub(crate) fn suspend_hint(model: &Model) -> &'static str {
+    match selected_broker(model) {
+        Some(card) if card.state == BrokerState::Suspended => "resume",
+        Some(card) if !card.state.is_dead() => "suspend",
+        _ => "",
+    }
+}
+
+/// Selects the next broker, and requests the effect of killing it.
 pub(crate) fn select_adjacent_broker(model: &mut Model, to_next: bool) -> Vec<Cmd> {
     let brokers: Vec<&BrokerCard> = model.view.nodes().collect();
     let now = model.cluster.broker.and_then(|id| brokers.iter().position(|card| card.id == id));
@@ -91,7 +102,10 @@ pub(crate) fn request_broker_forecast(model: &mut Model) -> Vec<Cmd> {
     model.pending_confirm = None;
     model.pending_change = None;
     match selected_broker(model) {
-        Some(card) if model.view.host.can.faults => vec![Cmd::RequestForecast(kill_or_start_command(&card))],
+        Some(card) if model.view.host.can.faults => {
+            let key = if card.state.is_dead() { "R" } else { "K" };
+            vec![request_forecast(model, key, kill_or_start_command(&card), false)]
+        }
         _ => Vec::new(),
     }
 }
@@ -102,17 +116,17 @@ pub(crate) fn kill_or_start_command(card: &BrokerCard) -> String {
 
 /// Kills the selected broker.
 pub(crate) fn kill_selected_broker(model: &mut Model) -> Vec<Cmd> {
-    run_on_selected_broker(model, true, |card| format!("kill {}", card.id))
+    run_on_selected_broker(model, "K", true, |card| format!("kill {}", card.id))
 }
 
 /// Cuts the selected broker's power.
 pub(crate) fn cut_broker_power(model: &mut Model) -> Vec<Cmd> {
-    run_on_selected_broker(model, true, |card| format!("powerloss {}", card.id))
+    run_on_selected_broker(model, "O", true, |card| format!("powerloss {}", card.id))
 }
 
 /// Suspends or resumes the selected broker.
 pub(crate) fn toggle_suspend(model: &mut Model) -> Vec<Cmd> {
-    run_on_selected_broker(model, false, |card| match card.state {
+    run_on_selected_broker(model, "S", false, |card| match card.state {
         BrokerState::Suspended => format!("resume {}", card.id),
         _ => format!("suspend {}", card.id),
     })
@@ -120,7 +134,7 @@ pub(crate) fn toggle_suspend(model: &mut Model) -> Vec<Cmd> {
 
 /// Restarts the selected broker, or starts it.
 pub(crate) fn restart_broker(model: &mut Model) -> Vec<Cmd> {
-    run_on_selected_broker(model, false, |card| match card.state.is_dead() {
+    run_on_selected_broker(model, "R", false, |card| match card.state.is_dead() {
         true => format!("start {}", card.id),
         false => format!("restart {}", card.id),
     })
@@ -149,16 +163,29 @@ pub(crate) fn delete_topic_command(name: &str) -> String {
 }
 
 /// Runs a command on the selected broker. The effect of a kill is always shown first, that of a reversible command only if it is severe.
-fn run_on_selected_broker(model: &mut Model, always_preview: bool, line: impl Fn(&BrokerCard) -> String) -> Vec<Cmd> {
-    let Some(card) = selected_broker(model) else {
-        return show_refusal(model, "No broker is selected; h and l choose one.");
-    };
-    let line = line(&card);
+fn run_on_selected_broker(
+    model: &mut Model,
+    key: &'static str,
+    always_preview: bool,
+    line: impl Fn(&BrokerCard) -> String,
+) -> Vec<Cmd> {
+    match selected_broker(model) {
+        Some(card) => preview_or_run(model, key, line(&card), always_preview),
+        None => show_refusal(model, "No broker is selected; h and l choose one."),
+    }
+}
+
+/// Runs the line of a key if its effect is shown, and else shows it. Without `always_preview`, a line that is not severe runs at once.
+pub(crate) fn preview_or_run(model: &mut Model, key: &'static str, line: String, always_preview: bool) -> Vec<Cmd> {
     if model.pending_confirm.as_ref().is_some_and(|pending| pending.forecast.line == line) {
         return run_after_preview(model, line);
     }
-    model.pending_change = (!always_preview).then(|| line.clone());
-    vec![Cmd::RequestForecast(line)]
+    vec![request_forecast(model, key, line, !always_preview)]
+}
+
+fn request_forecast(model: &mut Model, key: &'static str, line: String, runs_unless_severe: bool) -> Cmd {
+    model.pending_change = Some(PendingChange { line: line.clone(), key, runs_unless_severe });
+    Cmd::RequestForecast(line)
 }
 
 fn run_after_preview(model: &mut Model, line: String) -> Vec<Cmd> {
@@ -173,15 +200,15 @@ fn run_after_preview(model: &mut Model, line: String) -> Vec<Cmd> {
     vec![Cmd::Submit(line)]
 }
 
-/// The effect of a line: it goes to the open dialog, or into the hint row.
+/// The effect of a line: it goes to the open dialog, or into the row above the key bar.
 pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> Vec<Cmd> {
     match model.overlays.last_mut() {
         Some(Dialog::Palette(palette)) => palette.set_preview(forecast),
         Some(Dialog::Menu(menu)) => menu.set_preview(forecast),
-        Some(Dialog::Fault(form)) => form.set_preview(forecast),
+        Some(Dialog::Form(form)) => form.set_forecast(forecast),
         Some(Dialog::Confirm(ask)) => {
             // Only the first forecast counts: a dialog must not close while the user types into it.
-            let is_first = model.pending_change.take_if(|line| *line == forecast.line).is_some();
+            let is_first = model.pending_change.take_if(|change| change.line == forecast.line).is_some();
             let is_harmless =
                 forecast.effect.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Harmless);
             if is_first && is_harmless && matches!(&ask.cmd, Cmd::Submit(line) if *line == forecast.line) {
@@ -193,20 +220,23 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
             {
                 ask.add_predicted_effect(&effect.text);
             }
-            if let (Some(confirmation), Some(preview)) = (&mut ask.confirmation, forecast.preview) {
+            if let (Some(confirmation), Some(preview)) = (&mut ask.typed_name, forecast.preview) {
                 confirmation.preview = preview;
             }
         }
         Some(_) => {}
         None => {
-            let is_requested = model.pending_change.take_if(|line| *line == forecast.line).is_some();
+            let Some(change) = model.pending_change.take_if(|change| change.line == forecast.line) else {
+                return Vec::new();
+            };
             let severe = forecast.effect.as_ref().is_some_and(|c| c.severity >= CommandEffectSeverity::Severe);
-            if is_requested && !severe {
+            if change.runs_unless_severe && !severe {
                 model.pending_confirm = None;
                 return vec![Cmd::Run(forecast.line)];
             }
             let branches = model.view.host.can.rewind && model.view.is_past();
-            model.pending_confirm = Some(PendingKeyConfirm { forecast, since_ms: model.now_ms, branches });
+            model.pending_confirm =
+                Some(PendingKeyConfirm { key: change.key, forecast, since_ms: model.now_ms, branches });
         }
     }
     Vec::new()
@@ -248,20 +278,13 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
             format_kafka_reassign_flags(throttle)
         ),
     };
-    model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
-        title: format!("{line}?"),
-        text: "The headline shows its progress, and `reassign cancel` cancels it.".into(),
-        kafka_command,
-        key: 'M',
-        verb: "move them",
-        cmd: Cmd::Submit(line.clone()),
-        confirmation: None,
-        is_exit_prompt: false,
-    }));
+    let text = "The headline shows its progress, and `reassign cancel` cancels it.".into();
+    let question = ConfirmDialog::new(format!("{line}?"), text, ("M", "move them"), Cmd::Submit(line.clone()));
+    model.overlays.push(Dialog::Confirm(ConfirmDialog { kafka_command, ..question }));
     vec![Cmd::RequestForecast(line)]
 }
 
-/// `consume TOPIC` without conditions is the live tail: it reads until it is closed.
+/// `consume TOPIC` without conditions opens its records.
 fn live_tail_cmd(command: &Command) -> Option<Cmd> {
     let Command::Consume(ConsumeCommand::Records(consume)) = command else { return None };
     let from = match consume.from {
@@ -273,7 +296,7 @@ fn live_tail_cmd(command: &Command) -> Option<Cmd> {
         }
     };
     let is_unconditional = consume.max.is_none() && consume.partition.is_empty() && consume.membership.group.is_none();
-    (is_unconditional && consume.condition.is_none()).then(|| Cmd::OpenTail(consume.topic.clone(), from))
+    (is_unconditional && consume.condition.is_none()).then(|| Cmd::OpenRecords(consume.topic.clone(), from))
 }
 
 /// The reason why a command needs a confirmation.
@@ -321,41 +344,57 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     let line = &command.to_string();
     // The forecast shows whether a new retention deletes records. If not, the question is left out.
     let adds_partitions = matches!(command, Command::Topic(TopicCommand::Alter { partitions: Some(_), .. }));
-    model.pending_change = (command.may_expire_records() && !adds_partitions).then(|| line.clone());
+    model.pending_change = (command.may_expire_records() && !adds_partitions).then(|| PendingChange {
+        line: line.clone(),
+        key: "D",
+        runs_unless_severe: false,
+    });
     let has_name = model.view.host.attached.is_some() && (command.is_destructive() || command.may_expire_records());
     let server = model.view.host.kafka_tool_options();
     let (title, kafka_command, verb) = match command {
         Command::Topic(TopicCommand::Delete { name }) => {
             let same = format!("kafka-topics.sh --bootstrap-server {server} --delete --topic {name}");
-            (format!("Delete topic {name}?"), if server.is_empty() { String::new() } else { same }, "delete")
+            (format!("Delete topic {name}?"), same, "delete")
+        }
+        Command::Group(GroupCommand::Delete { name }) => {
+            let same =
+                format!("kafka-consumer-groups.sh --bootstrap-server {server} --delete --group {}", quote_word(name));
+            (format!("Delete group {name}?"), same, "delete")
         }
         _ => (format!("{line}?"), String::new(), "do it"),
     };
-    model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
-        title,
-        text: irreversible_warning(command).into(),
-        kafka_command,
-        key: 'D',
-        verb,
-        cmd: Cmd::Submit(line.to_string()),
-        confirmation: has_name.then(confirm::DeletionConfirmation::default),
-        is_exit_prompt: false,
-    }));
+
+    let question =
+        ConfirmDialog::new(title, irreversible_warning(command).into(), ("D", verb), Cmd::Submit(line.clone()));
+    let kafka_command = if server.is_empty() { String::new() } else { kafka_command };
+    let typed_name = has_name.then(TypedName::default);
+    model.overlays.push(Dialog::Confirm(ConfirmDialog { kafka_command, typed_name, ..question }));
     vec![Cmd::RequestForecast(line.to_string())]
 }
 
-pub(crate) fn new_menu_item(key: char, text: impl Into<String>, note: &str, line: String) -> menu::MenuItem {
-    menu::MenuItem { key, text: text.into(), note: note.to_string(), cmd: Cmd::Run(line) }
-}
-
-pub(crate) fn open_menu(model: &mut Model, title: String, items: Vec<menu::MenuItem>) -> Vec<Cmd> {
-    if items.is_empty() {
-        return Vec::new();
+pub(crate) fn open_menu(model: &mut Model, actions: Actions) -> Vec<Cmd> {
+    if actions.items.is_empty() {
+        return show_refusal(model, "There is no action for this.");
     }
-    let menu = menu::ActionMenu::new(title, items);
+    let menu = ActionMenu::new(actions);
     let requests = menu.request_preview();
     model.overlays.push(Dialog::Menu(menu));
     requests
+}
+
+/// Opens all actions on the selection: the commands of the screen, and its keys that are marked for the menu.
+pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
+    let spec = model.screen_spec();
+    let Actions { title, mut items } = (spec.actions)(model);
+
+    let is_offered = |row: &&KeyBinding| row.requirement.is_available(&model.view.host) && (row.is_in_menu)(model);
+    for row in spec.keys.0.iter().filter(is_offered) {
+        let name = row.keys.split(' ').next().unwrap_or_default();
+        let key =
+            name.parse().ok().filter(|key: &char| key.is_ascii() && items.iter().all(|item| item.key != Some(*key)));
+        items.push(MenuItem { key, text: row.help.to_owned(), note: String::new(), cmd: Cmd::Press(name) });
+    }
+    open_menu(model, Actions { title: if title.is_empty() { spec.name.to_owned() } else { title }, items })
 }
 
 /// Opens the list of the selected broker's links, to cut one.
@@ -367,7 +406,7 @@ pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
     }
 
     let id = card.id;
-    let clients = new_menu_item('c', "its clients", "no answer, until healed", format!("link cut {id} clients"));
+    let clients = MenuItem::command('c', "its clients", "no answer, until healed", format!("link cut {id} clients"));
     let items = model
         .view
         .nodes()
@@ -376,7 +415,7 @@ pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
         .map(|(other, letter)| {
             // Only the ids of brokers 1 to 9 are sure to have different last digits.
             let key = u32::try_from(other.id.0).ok().and_then(|id| char::from_digit(id, 10)).unwrap_or(letter);
-            new_menu_item(
+            MenuItem::command(
                 key,
                 model.view.node_name(other.id).to_string(),
                 "silence both ways, until healed",
@@ -385,53 +424,80 @@ pub(crate) fn open_cut_link_menu(model: &mut Model) -> Vec<Cmd> {
         })
         .chain(attached.is_none().then_some(clients))
         .collect();
-    open_menu(model, format!("Cut the link of broker {id} to"), items)
+    open_menu(model, Actions { title: format!("Cut the link of broker {id} to"), items })
 }
 
 /// The actions on a broker, on every screen. Their keys have no other meaning on the Faults screen.
-pub(crate) fn broker_menu_items(view: &ClusterView, card: &BrokerCard) -> Vec<menu::MenuItem> {
+pub(crate) fn broker_menu_items(view: &ClusterView, card: &BrokerCard) -> Vec<MenuItem> {
     let id = card.id;
     let mut items = Vec::new();
     if card.state.is_dead() {
-        items.push(new_menu_item('R', "start", "same id, port and log", format!("start {id}")));
+        items.push(MenuItem::command('R', "start", "same id, port and log", format!("start {id}")));
     } else {
-        items.push(new_menu_item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")));
-        items.push(new_menu_item('O', "power loss", "unsynced records go too", format!("powerloss {id}")));
+        items.push(MenuItem::command('K', "kill −9", "process ends, the cache stays", format!("kill {id}")));
+        items.push(MenuItem::command('O', "power loss", "unsynced records go too", format!("powerloss {id}")));
         if card.state == BrokerState::Suspended {
-            items.push(new_menu_item('S', "resume", "continues where it stopped", format!("resume {id}")));
+            items.push(MenuItem::command('S', "resume", "continues where it stopped", format!("resume {id}")));
         } else {
-            items.push(new_menu_item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
+            items.push(MenuItem::command('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
         }
-        items.push(new_menu_item('R', "restart", "clean stop, then start", format!("restart {id}")));
-        items.push(new_menu_item('Q', "stop", "leaders move first, log flushed", format!("stop {id}")));
+        items.push(MenuItem::command('R', "restart", "clean stop, then start", format!("restart {id}")));
+        items.push(MenuItem::command('Q', "stop", "leaders move first, log flushed", format!("stop {id}")));
     }
-    items.push(new_menu_item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
+    items.push(MenuItem::command('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
 
     // A node command has no verb for a loss of power or of a disk.
-    items.retain(|item| view.host.attached.is_none() || !['O', 'N'].contains(&item.key));
+    items.retain(|item| view.host.attached.is_none() || !matches!(item.key, Some('O' | 'N')));
     items
 }
 
+/// The commands on one of the program's own consumers.
+pub(crate) fn consumer_actions(name: &str) -> Actions {
+    let item = |key, text, note, command: fn(String) -> ConsumeCommand| {
+        MenuItem::command(key, text, note, Command::Consume(command(name.to_owned())).to_string())
+    };
+    let slow = |name| ConsumeCommand::Slow { name, rate: RecordRate { count: 5, per: RateTimeUnit::Second } };
+
+    let items = vec![
+        item('p', "pause", "it stops until it is resumed", |name| ConsumeCommand::Pause { name }),
+        item('r', "resume", "it polls again", |name| ConsumeCommand::Resume { name }),
+        item('s', "slow", "5 records a second", slow),
+        item('l', "leave", "it commits, then leaves its group", |name| ConsumeCommand::Stop { name: Some(name) }),
+        item('K', "kill", "its session times out", |name| ConsumeCommand::Kill { name }),
+    ];
+    Actions { title: format!("Consumer {name}"), items }
+}
+
 /// Actions that move partitions to other brokers, or list the moves.
-fn reassignment_menu_items(model: &Model, card: Option<&BrokerCard>) -> Vec<menu::MenuItem> {
+fn reassignment_menu_items(model: &Model, card: Option<&BrokerCard>) -> Vec<MenuItem> {
     let mut items = Vec::new();
     if model.view.totals.moving > 0 {
-        items.push(new_menu_item('m', "reassignments", "their progress and remaining time", "reassign list".into()));
-        items.push(new_menu_item('C', "cancel reassignments", "back to the old replicas", "reassign cancel".into()));
+        items.push(MenuItem::command(
+            'm',
+            "reassignments",
+            "their progress and remaining time",
+            "reassign list".into(),
+        ));
+        items.push(MenuItem::command(
+            'C',
+            "cancel reassignments",
+            "back to the old replicas",
+            "reassign cancel".into(),
+        ));
     }
     if model.view.brokers.len() < 2 || model.view.totals.partitions == 0 {
         return items;
     }
     if let Some(card) = card.filter(|card| card.state.is_responsive()) {
         let line = format!("drain {}", card.id);
-        items.push(new_menu_item('d', format!("drain {}", card.id), "others lead and hold its partitions", line));
+        items.push(MenuItem::command('d', format!("drain {}", card.id), "others lead and hold its partitions", line));
     }
-    items.push(new_menu_item('b', "spread partitions", "equal shares for all brokers", "spread".into()));
+    items.push(MenuItem::command('b', "spread partitions", "equal shares for all brokers", "spread".into()));
     items
 }
 
-/// All actions on the selected broker and partition.
-pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
+/// The commands on the selected broker and partition.
+pub(crate) fn broker_and_partition_actions(model: &Model) -> Actions {
     let mut items = Vec::new();
     let can = model.view.host.can;
     let card = selected_broker(model);
@@ -442,23 +508,23 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let card = card.filter(|_| can.faults || !items.is_empty());
     let partition = model.cluster.list.selected.clone();
     if let Some(name) = &partition {
-        items.push(new_menu_item(
+        items.push(MenuItem::command(
             'i',
-            format!("describe {}", name.topic),
+            "describe the topic",
             "settings and partitions",
             format!("topic describe {}", name.topic),
         ));
         if !name.is_all_of_topic() {
-            items.push(new_menu_item(
+            items.push(MenuItem::command(
                 'e',
-                format!("elect {name}"),
-                "back to the preferred leader",
+                "elect the preferred leader",
+                "of this partition",
                 format!("elect preferred {name}"),
             ));
         }
-        items.push(new_menu_item(
+        items.push(MenuItem::command(
             'D',
-            format!("delete {}", name.topic),
+            "delete the topic",
             "with all its records",
             delete_topic_command(&name.topic),
         ));
@@ -467,14 +533,7 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
         (Some(card), Some(name)) => format!("Broker {} and {name}", card.id),
         (Some(card), None) => format!("Broker {}", card.id),
         (None, Some(name)) => name.to_string(),
-        (None, None) => return open_new_topic_form(model),
+        (None, None) => String::new(),
     };
-    open_menu(model, title, items)
-}
-
-/// Opens a form for a fault or for access, and requests its effect.
-pub(crate) fn open_command_form(model: &mut Model, form: CommandForm) -> Vec<Cmd> {
-    let requests = form.request_preview();
-    model.overlays.push(Dialog::Fault(Box::new(form)));
-    requests
+    Actions { title, items }
 }

@@ -5,7 +5,7 @@ use crate::headline::sentence::HeadlineSeverity;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
-use crate::overlays::confirm::CommandOutputDialog;
+use crate::overlays::output::CommandOutputDialog;
 use crate::overlays::toast::Toast;
 use crate::screen::Screen;
 use kafkarium_command::{Command, ConsoleCommandOutcome, RunCommandDuration, TopicCommand};
@@ -23,7 +23,7 @@ pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
     toast_new_events(model, &view);
     super::changes::open_fault_prompt(model);
     // The wait ends if the user has selected another topic, or types a filter.
-    let is_filtering = model.cluster.list.filter_input.is_some() || model.topics.list.filter_input.is_some();
+    let is_filtering = model.filter_input.is_some();
     let created = model
         .topics
         .created

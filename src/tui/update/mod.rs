@@ -1,8 +1,8 @@
 //! `update(&mut Model, Msg) -> Vec<Cmd>`: every change by a key, the mouse, a reply or a new view.
 //!
 //! Invariants: it changes only the model, and uses no clock, terminal or cluster. A change of the cluster is always a `Cmd::Submit` with a line of
-//! the command language (or a produced record), so that tests can check the effect of a key. A broker is killed only while the hint row shows the
-//! effect of exactly that.
+//! the command language (or a produced record), so that tests can check the effect of a key. A broker is killed only while the row above the key
+//! bar shows the effect of exactly that.
 //!
 //! Not here: the keys of single screens (`screens`, in their `update`).
 
@@ -17,16 +17,17 @@ use super::commands::{self, ConsoleOnlyCommand};
 use super::headline::sentence::HeadlineSeverity;
 use super::key_binding::{KeyBinding, KeyBindingRequirement};
 use super::keymap;
+use super::list::input as list_input;
 use super::model::{Model, PressedKeyLabel};
 use super::msg::{Cmd, DialogResponse, Msg};
-use super::overlays::{self, Dialog, tail};
+use super::overlays::forms::save::save_lesson_form;
+use super::overlays::{Dialog, DialogContext};
 use super::screen::Screen;
-use super::screens::{access, cluster, faults, learn, partition, pipelines, query, records};
+use super::screens::{access, cluster, learn, partition, pipelines, query, records};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
-use crate::text_input::INPUT_CHARS_MAX;
+use crate::text_input::{INPUT_CHARS_MAX, is_alt_key};
 use actions::{change_theme, copy_bootstrap_servers, copy_client_config, open_help, quit, show_toast};
 use kafkarium_command::{Command, Reply, redact_line};
-use std::sync::Arc;
 
 /// How long an audience sees a key, in real time.
 const KEY_ECHO_MS: u64 = 3_000;
@@ -35,6 +36,7 @@ const KEY_ECHO_MS: u64 = 3_000;
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     let cmds = match msg {
         Msg::Tick(now_ms) => on_tick(model, now_ms),
+        Msg::Key(key) if key.modifiers.contains(KeyModifiers::AFTER_ESCAPE) => return on_key_after_escape(model, key),
         Msg::Key(key) => on_key(model, &key),
         Msg::Mouse(mouse) => mouse::on_mouse(model, mouse),
         Msg::Line(line) => vec![Cmd::Run(line)],
@@ -64,23 +66,17 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         }
         Msg::Topics(topics) => {
             match (model.overlays.last_mut(), &mut model.query) {
-                (Some(Dialog::GroupReset(form)), _) => form.set_topics(topics),
-                (Some(Dialog::Form(form)), _) => form.set_topics(topics),
+                (Some(Dialog::Form(form)), _) => form.add_topics(topics),
                 (_, Some(query)) => query.topics = topics.into_iter().map(|topic| topic.name).collect(),
                 _ => {}
             }
             Vec::new()
         }
         Msg::Tail(batch) => {
-            let dialog = model.overlays.iter_mut().find_map(|overlay| match overlay {
-                Dialog::Tail(tail) => Some(tail),
-                _ => None,
-            });
-            match (dialog, &mut model.query, &mut model.records) {
-                (Some(tail), ..) => tail.add_records(batch),
-                (None, Some(query), _) => query.add_sample_batch(&batch),
-                (None, None, Some(messages)) => messages.add_batch(batch),
-                (None, None, None) => {}
+            match (&mut model.query, &mut model.records) {
+                (Some(query), _) => query.add_sample_batch(&batch),
+                (None, Some(records)) => records.add_batch(batch),
+                (None, None) => {}
             }
             Vec::new()
         }
@@ -100,6 +96,24 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     };
     let cmds = dispatch_command_lines(model, cmds);
     records::rewrap_value(model);
+    if !model.overlays.is_empty() {
+        // Its key would go to the dialog.
+        model.pending_confirm = None;
+    }
+    cmds
+}
+
+/// Handles a key that came directly after ESC. That is Alt with the key only where a text field has a use for it.
+fn on_key_after_escape(model: &mut Model, key: KeyEvent) -> Vec<Cmd> {
+    let key = KeyEvent::new(key.code, key.modifiers - KeyModifiers::AFTER_ESCAPE);
+    let is_typing = model.overlays.last().map_or_else(|| model.is_typing(), Dialog::is_typing);
+    let is_new_line = key.code == KeyCode::Enter && model.overlays.is_empty() && model.query.is_some();
+    if is_typing && (is_alt_key(key.code) || is_new_line) {
+        return update(model, Msg::Key(KeyEvent::new(key.code, key.modifiers | KeyModifiers::ALT)));
+    }
+
+    let mut cmds = update(model, Msg::Key(KeyCode::Esc.into()));
+    cmds.extend(update(model, Msg::Key(key)));
     cmds
 }
 
@@ -108,8 +122,8 @@ fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> 
     match line.parse() {
         Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => access::on_list_response(model, line, reply),
         Ok(Command::Group(_)) => {
-            if let Some(Dialog::GroupReset(form)) = model.overlays.last_mut() {
-                form.set_preview(line, reply);
+            if let Some(Dialog::Form(form)) = model.overlays.last_mut() {
+                form.set_reply(line, reply);
             }
             Vec::new()
         }
@@ -138,6 +152,7 @@ fn on_cluster_switched(model: &mut Model) {
         (screen.spec().on_cluster_change)(model);
     }
     model.toasts.clear();
+    model.filter_input = None;
     model.pending_confirm = None;
     model.pending_change = None;
     model.last_event = None;
@@ -167,7 +182,10 @@ fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
     if let Some(top) = model.overlays.last_mut() {
         return top.on_paste(text).cmds;
     }
-    (model.screen_spec().on_paste)(model, text);
+    match model.filter_input {
+        Some(_) => list_input::on_filter_paste(model, text),
+        None => (model.screen_spec().on_paste)(model, text),
+    }
     Vec::new()
 }
 
@@ -180,21 +198,30 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
         }
     }
     let name = keymap::key_name(key);
-    if model.layout().is_none() {
+    let Some(frame) = model.layout() else {
         // Nothing is visible, so other keys cannot be intended.
         let row =
             name.and_then(|name| keymap::find_binding(model.screen_spec(), &name)).filter(|row| row.ignores_min_size);
         return row.map_or_else(Vec::new, |row| run_binding(model, row));
-    }
+    };
+
+    let is_control_c = name.as_deref() == Some("Ctrl-C");
     if let Some(top) = model.overlays.last_mut() {
-        let control_c = key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL);
-        if control_c && !matches!(top, Dialog::Palette(_) | Dialog::Confirm(_)) {
+        if is_control_c && !matches!(top, Dialog::Palette(_) | Dialog::Confirm(_)) {
             return quit(model);
         }
-        let view = Arc::clone(&model.view);
-        let outcome =
-            top.on_key(key, overlays::DialogContext { terminal: model.area, view: &view, theme: &model.theme });
-        return apply_dialog_response(model, outcome);
+        if let Some(to) = top.list_move(key) {
+            return list_input::move_in_focused(model, to);
+        }
+        let response =
+            top.on_key(key, DialogContext { area: frame.dialog_area(), view: &model.view, theme: &model.theme });
+        return apply_dialog_response(model, response);
+    }
+    if is_control_c {
+        return quit(model);
+    }
+    if model.filter_input.is_some() {
+        return list_input::on_filter_key(model, key);
     }
     if let Some(cmds) = (model.screen_spec().on_key)(model, key) {
         return cmds;
@@ -225,7 +252,6 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
     if model.screen != screen {
         // An effect belongs to the keys of the other screen.
         model.pending_confirm = None;
-        model.pending_change = None;
     }
     cmds
 }
@@ -254,27 +280,22 @@ fn dispatch_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
     let mut out = Vec::new();
     for cmd in cmds {
         match cmd {
-            Cmd::Run(line) => out.extend(run_command_line(model, line.trim().trim_start_matches(':').trim())),
+            Cmd::Run(line) => {
+                let cmds = run_command_line(model, line.trim().trim_start_matches(':').trim());
+                out.extend(dispatch_command_lines(model, cmds));
+            }
             // The tab of the open screen goes one step back.
             Cmd::Open(screen) if screen == model.screen => {}
             Cmd::Open(screen) => out.extend(press_key(model, screen.tab_key())),
+            Cmd::Press(name) => {
+                let cmds = press_key(model, name);
+                out.extend(dispatch_command_lines(model, cmds));
+            }
+            Cmd::OpenRecords(topic, from) => out.extend(records::open_records_from(model, &topic, from)),
             other => out.push(other),
         }
     }
     time::drop_cmds_in_past(model, &mut out);
-    for cmd in &mut out {
-        match (cmd, &mut model.records) {
-            (Cmd::OpenTail(topic, _), _) => {
-                model.overlays.push(Dialog::Tail(Box::new(tail::TopicTailDialog::new(topic.clone()))));
-            }
-            // The dialog has used the reader of the records below it.
-            (cmd @ Cmd::CloseTail, Some(messages)) => {
-                messages.clear_records();
-                *cmd = Cmd::Read(messages.request.clone());
-            }
-            _ => {}
-        }
-    }
     out
 }
 
@@ -321,7 +342,7 @@ fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cm
         ConsoleOnlyCommand::Record(path) => return vec![Cmd::Record(path)],
         ConsoleOnlyCommand::SaveRecording(path) => return vec![Cmd::SaveRecording(path)],
         ConsoleOnlyCommand::Save { name: Some(name), overwrite } => return vec![Cmd::SaveLesson { name, overwrite }],
-        ConsoleOnlyCommand::Save { name: None, .. } => faults::open_save_lesson_form(model),
+        ConsoleOnlyCommand::Save { name: None, .. } => return actions::open_form(model, save_lesson_form()),
         ConsoleOnlyCommand::Filter(text) => model.cluster.list.set_filter(&text),
         ConsoleOnlyCommand::Sort(sort) => cluster::sort_by(model, sort),
         ConsoleOnlyCommand::Legend(on) => {

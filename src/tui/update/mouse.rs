@@ -1,20 +1,23 @@
 //! The mouse: a click focuses and selects, a double click opens, the wheel scrolls, and the right button lists actions.
 //!
-//! Not here: the items of a screen (its `update`).
+//! Not here: the items of a picture (the `update` of its screen).
 
-use super::press_key;
-use crate::draw::hinted_key_at;
-use crate::header;
+use super::{apply_dialog_response, on_key, press_key};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
+use crate::keymap::{key_name, list_move_for_key};
+use crate::list::input as list_input;
 use crate::model::{ClusterPane, Model};
 use crate::msg::Cmd;
-use crate::overlays::DialogContext;
+use crate::overlays::Dialog;
+use crate::regions::{Regions, Target};
 use crate::screens::{MouseClick, MouseWheel};
 use crate::widgets::event_list;
 use crate::widgets::timeline::{self, TimeAxis};
 use ratatui::layout::Position;
 use std::sync::Arc;
 
+/// The lines that one turn of the wheel scrolls in a text.
+const WHEEL_LINES: usize = 3;
 /// Two presses within this time on one cell are a double click.
 const DOUBLE_CLICK_MS: u64 = 400;
 
@@ -25,56 +28,158 @@ pub(super) fn on_mouse(model: &mut Model, mouse: MouseEvent) -> Vec<Cmd> {
             let with_control = mouse.modifiers.contains(KeyModifiers::CONTROL);
             on_wheel(model, MouseWheel { at, is_up: mouse.kind == MouseEventKind::ScrollUp, with_control })
         }
-        _ if !model.overlays.is_empty() => Vec::new(),
-        MouseEventKind::Down(MouseButton::Left) => on_click(model, at),
-        MouseEventKind::Drag(MouseButton::Left) => match model.drag_axis {
-            Some(axis) => go_to_nearest_event(model, &axis, mouse.column),
-            None => Vec::new(),
-        },
-        MouseEventKind::Down(MouseButton::Right) if mouse.row + 1 < model.area.bottom() => {
-            let mut cmds = on_click(model, at);
-            cmds.extend(press_key(model, "x"));
-            cmds
+        MouseEventKind::Down(MouseButton::Left) => {
+            let click = register_click(model, at);
+            on_click(model, &Regions::of(model), click)
         }
-        _ => Vec::new(),
+        MouseEventKind::Drag(MouseButton::Left) => on_drag(model, at),
+        MouseEventKind::Down(MouseButton::Right) => on_right_click(model, at),
+        MouseEventKind::Drag(MouseButton::Right) => Vec::new(),
     }
 }
 
 fn on_wheel(model: &mut Model, wheel: MouseWheel) -> Vec<Cmd> {
-    if let Some(top) = model.overlays.last_mut() {
-        let code = if wheel.is_up { KeyCode::Up } else { KeyCode::Down };
-        let view = Arc::clone(&model.view);
-        let context = DialogContext { terminal: model.area, view: &view, theme: &model.theme };
-        let outcome = top.on_key(&KeyEvent::new(code, KeyModifiers::NONE), context);
-        return super::apply_dialog_response(model, outcome);
+    let key = KeyEvent::from(if wheel.is_up { KeyCode::Up } else { KeyCode::Down });
+    match model.overlays.last() {
+        Some(Dialog::Help(_) | Dialog::Explain(..) | Dialog::Output(_)) => {
+            return (0..WHEEL_LINES).flat_map(|_| on_key(model, &key)).collect();
+        }
+        Some(Dialog::Palette(_) | Dialog::Menu(_)) => {
+            return list_input::move_in_focused(model, wheel.to_selection_move());
+        }
+        Some(Dialog::Form(_) | Dialog::Confirm(_)) => return on_key(model, &key),
+        None => {}
     }
-    match model.layout() {
-        Some(frame) => (model.screen_spec().on_wheel)(model, frame, wheel),
-        None => Vec::new(),
+
+    match (Regions::of(model).list_at(wheel.at.into()), model.layout()) {
+        (Some(list), _) => list_input::move_in(model, list, wheel.to_selection_move()),
+        (None, Some(frame)) => (model.screen_spec().on_wheel)(model, frame, wheel),
+        (None, None) => Vec::new(),
     }
 }
 
-fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
-    let now = model.now_ms;
-    let (x, y) = at;
-    let again =
-        |&(at, column, row): &(u64, u16, u16)| column == x && row == y && now.saturating_sub(at) < DOUBLE_CLICK_MS;
-    let is_double = model.last_click.as_ref().is_some_and(again);
-    model.last_click = if is_double { None } else { Some((now, x, y)) };
-    let view = Arc::clone(&model.view);
-    let Some(frame) = model.layout() else { return Vec::new() };
-    model.drag_axis = None;
-    if y == frame.hints {
-        // A double click must not confirm a kill.
-        let key = hinted_key_at(model, frame, x).filter(|_| !is_double);
-        return key.map_or_else(Vec::new, |key| super::on_key(model, &key.into()));
+fn on_drag(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
+    if let Some(axis) = model.drag_axis.filter(|_| model.overlays.is_empty()) {
+        return go_to_nearest_event(model, &axis, at.0);
     }
-    if let Some(digit) = header::tab_key_at(model, &view, frame, at) {
-        return press_key(model, digit);
+
+    // The pointer may leave the scrollbar on which it was pressed.
+    let Some((_, x, y)) = model.last_click else { return Vec::new() };
+    let regions = Regions::of(model);
+    match (regions.target_at(Position { x, y }), regions.list_at(Position { x, y })) {
+        (Some(Target::Scrollbar), Some(list)) => list_input::jump_to_scrollbar_row(model, list, at.1),
+        _ => Vec::new(),
     }
-    if model.shows_welcome_page() {
+}
+
+/// Selects the item below the pointer, and lists its actions.
+fn on_right_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
+    let regions = Regions::of(model);
+    let is_on_item = matches!(regions.target_at(at.into()), None | Some(Target::List(_) | Target::Row(_)));
+    if !is_on_item || !model.overlays.is_empty() || !model.layout().is_some_and(|frame| frame.body.contains(at.into()))
+    {
         return Vec::new();
     }
+
+    let mut cmds = on_click(model, &regions, MouseClick { at, is_double: false });
+    cmds.extend(press_key(model, "x"));
+    cmds
+}
+
+/// Notes a press of the left button, and whether it is the second one of a double click.
+fn register_click(model: &mut Model, at: (u16, u16)) -> MouseClick {
+    let is_again =
+        |(at_ms, x, y): (u64, u16, u16)| (x, y) == at && model.now_ms.saturating_sub(at_ms) < DOUBLE_CLICK_MS;
+    let is_double = model.last_click.is_some_and(is_again);
+    model.last_click = if is_double { None } else { Some((model.now_ms, at.0, at.1)) };
+    model.drag_axis = None;
+    MouseClick { at, is_double }
+}
+
+fn on_click(model: &mut Model, regions: &Regions, click: MouseClick) -> Vec<Cmd> {
+    let target = regions.target_at(click.at.into());
+    // The second click of a double click must not confirm a kill, or act on a dialog that the first has opened.
+    let is_repeatable = match target {
+        Some(Target::Key(key)) => key_name(key).is_some_and(|name| list_move_for_key(&name).is_some()),
+        Some(Target::BrokerKey(..) | Target::ScreenKey(_)) => false,
+        _ => model.overlays.is_empty(),
+    };
+    if click.is_double && !is_repeatable {
+        return Vec::new();
+    }
+    if !matches!(target, Some(Target::Key(_))) {
+        model.filter_input = None;
+    }
+
+    match (target, regions.list_at(click.at.into())) {
+        (Some(Target::Key(key)), _) => on_key_click(model, key),
+        (Some(Target::ScreenKey(name)), _) => {
+            model.overlays.clear();
+            press_key(model, name)
+        }
+        (Some(Target::BrokerKey(broker, name)), _) => {
+            model.cluster.broker = Some(*broker);
+            press_key(model, name)
+        }
+        (Some(Target::Row(index)), Some(list)) => {
+            let mut cmds = list_input::select_row(model, list, *index);
+            // In a dialog, one click chooses.
+            if click.is_double || !model.overlays.is_empty() {
+                cmds.extend(on_key(model, &KeyCode::Enter.into()));
+            }
+            cmds
+        }
+        (Some(Target::List(_)), Some(list)) if !list.is_focused => list_input::select_row(model, list, list.selected),
+        (Some(Target::Scrollbar), Some(list)) => list_input::jump_to_scrollbar_row(model, list, click.at.1),
+        (Some(Target::Heading(order)), Some(list)) => {
+            list_input::sort_by(model, list, order.clone());
+            Vec::new()
+        }
+        (Some(Target::Backdrop), _) => on_click_beside_dialog(model),
+        (Some(Target::Form(part)), _) => match model.overlays.last_mut() {
+            Some(Dialog::Form(form)) => {
+                let response = form.on_click(part);
+                apply_dialog_response(model, response)
+            }
+            _ => Vec::new(),
+        },
+        (Some(_), _) => Vec::new(),
+        (None, _) => on_picture_click(model, click),
+    }
+}
+
+/// Presses a key that is drawn. Such a letter is never text for a field of the screen.
+fn on_key_click(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
+    match key_name(key) {
+        Some(name) if matches!(key.code, KeyCode::Char(_)) && model.overlays.is_empty() && model.is_typing() => {
+            model.filter_input = None;
+            press_key(model, &name)
+        }
+        _ => on_key(model, key),
+    }
+}
+
+/// Closes the dialog, unless that would discard what the user has entered in a form.
+fn on_click_beside_dialog(model: &mut Model) -> Vec<Cmd> {
+    match model.overlays.last() {
+        Some(Dialog::Form(form)) if form.is_edited() => Vec::new(),
+        // Esc would only clear its search.
+        Some(Dialog::Help(_)) => {
+            model.overlays.pop();
+            Vec::new()
+        }
+        _ => on_key(model, &KeyCode::Esc.into()),
+    }
+}
+
+/// A click outside of all regions: on the timeline, the headline, or a picture of the screen.
+fn on_picture_click(model: &mut Model, click: MouseClick) -> Vec<Cmd> {
+    let MouseClick { at: (x, y), is_double } = click;
+    let view = Arc::clone(&model.view);
+    let Some(frame) = model.layout().filter(|frame| y < frame.message.y && !model.shows_welcome_page()) else {
+        return Vec::new();
+    };
+
     if frame.timeline.contains(Position { x, y }) {
         model.cluster.pane = ClusterPane::Timeline;
         let events = timeline::event_area(frame.timeline);
@@ -89,7 +194,7 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
         // The view has moved since the first click of a double click.
         return if is_double { Vec::new() } else { go_to_nearest_event(model, &axis, x) };
     }
-    match (model.screen_spec().on_click)(model, frame, MouseClick { at, is_double }) {
+    match (model.screen_spec().on_click)(model, frame, click) {
         Some(cmds) => cmds,
         None if y == frame.headline => press_key(model, "w"),
         None => Vec::new(),

@@ -189,7 +189,7 @@ pub(super) fn drop_cmds_in_past(model: &mut Model, cmds: &mut Vec<Cmd>) {
         return;
     }
     let before = cmds.len();
-    cmds.retain(|cmd| !matches!(cmd, Cmd::Submit(_) | Cmd::Produce(_) | Cmd::OpenTail(..) | Cmd::Read(_)));
+    cmds.retain(|cmd| !matches!(cmd, Cmd::Submit(_) | Cmd::Produce(_) | Cmd::Read(_)));
     if cmds.len() < before {
         reject_change_in_past(model);
     }

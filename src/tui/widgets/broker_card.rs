@@ -16,6 +16,7 @@ use crate::numbers::{
     UNKNOWN, format_bytes, format_bytes_narrow, format_cluster_time, format_count, format_duration, format_lag,
 };
 use crate::pen::{Pen, StyledText, longest_fitting, styled, styled_width, truncate_middle, width};
+use crate::regions::Target;
 use crate::theme::{ColorRole, Theme};
 use kafkarium_view::{BrokerCard, BrokerState, ClusterView, QuorumRoleView, ViewTimeMode};
 use ratatui::layout::Rect;
@@ -23,6 +24,8 @@ use ratatui::style::Modifier;
 
 /// A rack's name has at least this many letters, or none.
 const RACK_CELLS_MIN: u16 = 3;
+/// A narrower status is only a symbol.
+const STATUS_CELLS_MIN: u16 = 8;
 /// From this width on, the rate in a status has a blank before its unit.
 const WIDE_STATUS_CELLS: u16 = 19;
 
@@ -36,7 +39,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &Bro
         (false, role @ (ColorRole::Dead | ColorRole::Lag)) if silent => theme.fg(role),
         _ => theme.fg(ColorRole::Line),
     };
-    let mut title = vec![styled_name(theme, card, area.width.saturating_sub(8), selected)];
+    let mut title = vec![styled_name(theme, card, area.width.saturating_sub(8), area.width, selected)];
     if let Some(quorum) = mark::quorum_role_indicator(card.quorum) {
         title.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
     }
@@ -200,13 +203,16 @@ fn was_never_up(view: &ClusterView, card: &BrokerCard) -> bool {
 fn draw_recovery_key(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
     let (key, labels) = match card.state {
         _ if !view.host.can.faults => return,
-        BrokerState::Suspended => ("S", [" resumes it", " resumes"]),
+        BrokerState::Suspended => ("S", ["resumes it", "resumes"]),
         BrokerState::Starting | BrokerState::Unknown => return,
-        _ if card.cannot_start() => ("H", [" heals its disk", " heals"]),
-        _ => ("R", [" starts it", " starts"]),
+        _ if card.cannot_start() => ("H", ["heals its disk", "heals"]),
+        _ => ("R", ["starts it", "starts"]),
     };
-    let label = longest_fitting(&labels, row.width.saturating_sub(1));
-    pen.draw_styled(row.x, row.y, row.width, &pen.theme.styled_key_hint(key, label));
+    let label = longest_fitting(&labels, row.width.saturating_sub(2));
+    let end = pen.draw_keys(row.x, row.y, row.width, &[(key, label)]);
+
+    // The key itself would act on the selected broker, which may be another one.
+    pen.record(Rect { width: end - row.x, height: 1, ..row }, || Target::BrokerKey(card.id, key));
 }
 
 /// The partitions of users that a broker leads, and its replicas of them.
@@ -215,12 +221,13 @@ fn user_partition_counts(view: &ClusterView, card: &BrokerCard) -> (u32, u32) {
     (card.leaders.saturating_sub(internal.leaders), card.replicas.saturating_sub(internal.replicas))
 }
 
-/// `● broker 1`, or `● 1` in fewer `cells`. Brackets around it show the selection without colours.
-fn styled_name(theme: &Theme, card: &BrokerCard, cells: u16, is_selected: bool) -> StyledText<'static> {
+/// `● broker 1`, or `● 1` in fewer `cells`, or only the id if that is more than `cells_max`. Brackets around it show the selection without colours.
+fn styled_name(theme: &Theme, card: &BrokerCard, cells: u16, cells_max: u16, is_selected: bool) -> StyledText<'static> {
     let mark = mark::broker_indicator(card);
     let long = format!("{} broker {}", mark.glyph, card.id);
     let short = format!("{} {}", mark.glyph, card.id);
-    let name = longest_fitting(&[&long, &short], cells);
+    let id = card.id.to_string();
+    let name = longest_fitting(&[&long, longest_fitting(&[&short, &id], cells_max)], cells);
     let style = theme.bold(mark.role);
     if is_selected {
         styled(format!("[{name}]"), style.add_modifier(Modifier::REVERSED))
@@ -233,7 +240,7 @@ fn styled_name(theme: &Theme, card: &BrokerCard, cells: u16, is_selected: bool) 
 pub(crate) fn draw_title(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard, is_selected: bool) {
     let theme = pen.theme;
     let mark = mark::broker_indicator(card);
-    let name = styled_name(theme, card, row.width.saturating_sub(3), is_selected);
+    let name = styled_name(theme, card, row.width.saturating_sub(3), row.width, is_selected);
     let mut x =
         pen.draw_styled(row.x - u16::from(is_selected), row.y, row.width + 2, &[name]) + 1 + u16::from(!is_selected);
     let mut append = |labels: &[&str], role| {
@@ -255,6 +262,12 @@ pub(crate) fn draw_title(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card:
 pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card: &BrokerCard) {
     let theme = pen.theme;
     let dim = pen.theme.fg(ColorRole::Dim);
+    if row.width < STATUS_CELLS_MIN {
+        let state = card.faults.first().filter(|_| card.state.is_responsive());
+        let state = state.map_or_else(|| mark::broker_indicator(card), |badge| mark::fault_indicator(badge.kind));
+        pen.draw_text(row.x, row.y, 1, state.glyph, theme.fg(state.role));
+        return;
+    }
     if !card.state.is_responsive() {
         if !view.host.can.faults {
             pen.draw_text(row.x, row.y, row.width, mark::broker_indicator(card).label, dim);
@@ -266,7 +279,13 @@ pub(crate) fn draw_status(pen: &mut Pen<'_>, row: Rect, view: &ClusterView, card
         return;
     }
     let count = format_count(user_partition_counts(view, card).0.into());
-    let x = pen.draw_text(row.x, row.y, row.width, &format!("leads {count}"), dim) + 1;
+    let x = pen.draw_text(
+        row.x,
+        row.y,
+        row.width,
+        longest_fitting(&[&format!("leads {count}"), &format!("{} {count}", glyphs::LEADER)], row.width),
+        dim,
+    ) + 1;
     let rate = match card.bytes_in_per_s {
         Some(bytes) if row.width < WIDE_STATUS_CELLS => format_bytes(bytes).replace(' ', ""),
         Some(bytes) => format_bytes(bytes),

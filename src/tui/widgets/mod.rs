@@ -5,7 +5,6 @@ pub mod chart;
 pub(crate) mod controller_row;
 pub(crate) mod event_list;
 pub(crate) mod fault_summary;
-pub(crate) mod hints;
 pub(crate) mod json;
 pub(crate) mod large_text;
 pub(crate) mod ledger_row;

@@ -155,19 +155,14 @@ fn draw_title(pen: &mut Pen<'_>, frame: &ScreenLayout, view: &ClusterView, has_s
         ("- =", "speed", KeyBindingRequirement::Slow, !is_recalled),
         ("End", "live", KeyBindingRequirement::Nothing, has_selection || !is_live(view)),
     ];
-    let mut hints = Vec::new();
-    for (key, word, requirement, has_effect) in keys {
-        if requirement.is_available(&view.host) && has_effect {
-            let gap = if hints.is_empty() { "" } else { "  " };
-            hints.extend(theme.styled_key_hint(format!("{gap}{key}"), format!(" {word}")));
-        }
-    }
-    if styled_width(&title) + styled_width(&hints) + 4 > area.width {
-        hints.clear();
-    }
+    let works =
+        keys.into_iter().filter(|(.., requirement, has_effect)| requirement.is_available(&view.host) && *has_effect);
+    let keys: Vec<_> = works.map(|(key, label, ..)| (key, label)).collect();
 
-    let end = area.right().saturating_sub(u16::from(frame.width >= WidthBreakpoint::Medium));
-    pen.draw_titled_rule(area.x, end, area.y, &title, &hints);
+    let right = area.right().saturating_sub(u16::from(frame.width >= WidthBreakpoint::Medium));
+    let keys_x = pen.draw_keys_right(area.x + styled_width(&title) + 3, right, area.y, &keys);
+    let end = keys_x - u16::from(keys_x < right);
+    pen.draw_titled_rule(area.x, end, area.y, &title, &[]);
 }
 
 /// The partitions that were stalled or had no leader, and the rate of writes, each with the value of its highest bar.

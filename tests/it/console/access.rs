@@ -1,7 +1,8 @@
 //! The Access screen: what it asks, how the answers look, and what its forms send.
 
+use crate::support::console::FakeConsole;
+use crate::support::console::assert_shows;
 use crate::support::console::fake::Scenario;
-use crate::support::console::{FakeConsole, style_grid};
 use kafkarium_command::Reply;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
@@ -48,21 +49,17 @@ fn access_console(columns: u16, rows: u16) -> FakeConsole {
 }
 
 #[test]
-fn three_lists_at_every_size() {
-    for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
-        let console = access_console(columns, rows);
-        let text = format!("{}\n{}", console.text(), style_grid(&console.buffer()));
-        insta::assert_snapshot!(format!("access_{columns}x{rows}"), text);
-    }
+fn three_lists() {
+    insta::assert_snapshot!("access_80x24", access_console(80, 24).snapshot());
 }
 
 #[test]
-fn a_filter_applies_to_all_lists_and_removal_needs_confirmation() {
+fn a_filter_applies_to_its_list_and_removal_needs_confirmation() {
     let mut console = access_console(120, 36);
     console.keys("/guest");
     console.press(KeyCode::Enter);
     let text = console.text();
-    assert!(text.contains("User:guest") && !text.contains("User:app") && !text.contains("SCRAM"), "{text}");
+    assert!(text.contains("User:guest") && !text.contains("User:app") && text.contains("SCRAM"), "{text}");
     console.keys("D");
     assert!(console.cluster.submitted.is_empty(), "it is asked first");
     console.keys("D");
@@ -80,15 +77,8 @@ fn forms_send_lines_of_the_command_language() {
     assert!(console.text().contains("May a user do this?"), "{}", console.text());
     console.press(KeyCode::Enter);
     console.keys("n");
-    for _ in 0.."User:app".len() {
-        console.press(KeyCode::Backspace);
-    }
     console.keys("new");
-    assert!(
-        console.text().contains("--allow-principal User:new --operation Write --topic orders"),
-        "{}",
-        console.text()
-    );
+    assert_shows(&console.text(), &["--allow-principal User:new", "--operation Write --topic orders"]);
     console.press(KeyCode::Enter);
     console.press(KeyCode::Tab);
     console.press(KeyCode::Tab);

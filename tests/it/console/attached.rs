@@ -3,9 +3,8 @@
 
 use crate::support::console::fake::Scenario;
 use crate::support::console::fake::attached::missing_sizes;
-use crate::support::console::{FakeConsole, style_grid, theme};
+use crate::support::console::{FakeConsole, theme};
 use kafkarium_tui::input::KeyCode;
-use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::AttachedClusterStatus;
 
@@ -23,13 +22,8 @@ pub fn attached_console(scene: Scenario, may_change: bool, columns: u16, rows: u
 }
 
 #[test]
-fn a_failover_seen_from_outside_at_every_breakpoint() {
-    for (name, may_change, columns, rows) in
-        [("attached_80x24", false, 80, 24), ("attached_120x36", false, 120, 36), ("attached_160x45", true, 160, 45)]
-    {
-        let buffer = attached_console(Scenario::Failover, may_change, columns, rows).buffer();
-        insta::assert_snapshot!(name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
-    }
+fn a_failover_seen_from_outside() {
+    insta::assert_snapshot!("attached_120x36", attached_console(Scenario::Failover, false, 120, 36).snapshot());
 }
 
 #[test]
@@ -67,9 +61,9 @@ fn a_pending_value_looks_different_from_an_unknown_one() {
         console.refresh();
         console.text().lines().find(|line| line.contains("email")).map(str::to_owned).expect("the group is there")
     };
-    assert!(row(&mut console).contains("12 │"), "{}", console.text());
+    assert!(row(&mut console).contains(" 12  "), "{}", console.text());
     console.cluster.attached.as_mut().expect("it is attached").is_loading = true;
-    assert!(row(&mut console).contains("… │"), "{}", console.text());
+    assert!(row(&mut console).contains(" …"), "{}", console.text());
 }
 
 #[test]

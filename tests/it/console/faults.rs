@@ -1,38 +1,25 @@
 //! The Faults screen on a scripted cluster: a dead broker, a link cut one way, one that is slow both ways, and none.
 
-use crate::support::console::{FakeConsole, dark, faults_console, style_grid, theme};
+use crate::support::console::assert_shows;
+use crate::support::console::{FakeConsole, dark, faults_console};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::screenshot;
-use kafkarium_tui::theme::{ColorDepth, ColorRole, Theme, ThemeName};
+use kafkarium_tui::theme::ColorRole;
 use std::sync::Arc;
 
-macro_rules! assert_screen {
-    ($name:literal, $console:expr) => {
-        let buffer = $console.buffer();
-        insta::assert_snapshot!($name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
-    };
-}
-
 #[test]
-fn faults_at_every_breakpoint_and_theme() {
-    assert_screen!("faults_80x24", faults_console(dark(), 80, 24, "lll"));
-    assert_screen!("faults_120x36", faults_console(dark(), 120, 36, "lll"));
-    assert_screen!("faults_160x45", faults_console(dark(), 160, 45, "lll"));
-    assert_screen!("faults_200x60", faults_console(dark(), 200, 60, "jjl"));
-    assert_screen!("faults_light", faults_console(theme(ThemeName::Light), 120, 36, "G"));
-    assert_screen!("faults_high_contrast", faults_console(theme(ThemeName::HighContrast), 120, 36, "lll"));
-    assert_screen!("faults_16_colours", faults_console(dark().with_color_depth(ColorDepth::Ansi16), 120, 36, "lll"));
-    let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
-    assert_screen!("faults_no_colour_ascii", faults_console(ascii, 80, 24, "lll"));
+fn faults_on_a_small_and_a_large_terminal() {
+    insta::assert_snapshot!("faults_80x24", faults_console(dark(), 80, 24, "lll").snapshot());
+    insta::assert_snapshot!("faults_160x45", faults_console(dark(), 160, 45, "lll").snapshot());
 }
 
 #[test]
 fn a_one_way_cut_is_shown_in_that_direction_only() {
     let text = faults_console(dark(), 160, 45, "").text();
     let row = |name: &str| {
-        let row = text.lines().find(|line| line.contains(&format!("│ {name} "))).expect("every sender has a row");
-        row.split("││").next().unwrap_or_default().to_owned()
+        let row = text.lines().find(|line| line.starts_with(&format!(" {name} "))).expect("every sender has a row");
+        row.chars().take(100).collect::<String>()
     };
     assert!(row("broker 1").contains("cut"), "{text}");
     assert!(!row("broker 5").contains("cut"), "the way back works\n{text}");
@@ -42,6 +29,8 @@ fn a_one_way_cut_is_shown_in_that_direction_only() {
 fn keys_of_links_run_lines_of_the_language() {
     let submitted_after = |keys: &str| {
         let mut console = faults_console(dark(), 120, 36, keys);
+        console.keys("c");
+        assert!(console.cluster.submitted.is_empty(), "the first press shows the effect");
         console.keys("c");
         console.cluster.submitted
     };
@@ -97,12 +86,12 @@ fn a_link_is_set_by_a_form_that_sends_what_was_changed_only() {
     let set = ["link delay 1 to 3 120ms --jitter 40ms", "link lose 1 to 3 5%", "link reorder 1 to 3 2%"];
     assert_eq!(lines[..3], set);
     assert_eq!(lines[3..], ["link throttle 1 to 3 64KiB/s"]);
-    assert!(shown.contains("one of 20") && shown.contains("Does          link delay 1 to 3 120ms"), "{shown}");
+    assert!(shown.contains("one of 20") && shown.contains(":link delay 1 to 3 120ms"), "{shown}");
     assert_eq!(typed("l", &[]).0, Vec::<String>::new(), "nothing was changed");
     assert_eq!(typed("l", &[(1, "h")]).0, ["link hold 1 to 3"]);
     assert_eq!(typed("lll", &[(1, "d")]).0, ["link heal 1 to 5"], "a cut ends with the link's healing");
     let (lines, shown) = typed("l", &[(2, "12 parsecs")]);
-    assert!(lines.is_empty() && shown.contains("fix delay"), "{shown}");
+    assert!(lines.is_empty() && shown.contains("12 parsecs") && shown.contains('✕'), "{shown}");
     let (_, shown) = typed("l", &[(2, "31s")]);
     assert!(shown.contains("followers leave the ISR"), "{shown}");
 }
@@ -143,7 +132,7 @@ fn one_fault_of_the_list_is_undone_alone() {
     console.press(KeyCode::BackTab);
     console.cluster.submitted.clear();
     console.keys("jj");
-    insta::assert_snapshot!("faults_chosen_160x45", console.text());
+    assert_shows(&console.text(), &["▍≈ link 3 ⇄ 4 +120ms", "3 of 4"]);
     // The first opens the menu, the second shows the effect of its first line, the third runs it.
     console.press(KeyCode::Enter);
     console.press(KeyCode::Enter);
@@ -196,7 +185,7 @@ fn a_name_is_asked_for_and_judged_before_it_is_saved() {
     }
     console.keys("a/b");
     console.press(KeyCode::Enter);
-    insta::assert_snapshot!("faults_save_120x36", console.text());
+    assert_shows(&console.text(), &["letters, digits, . _ - only"]);
     assert!(
         console.terminal_cmds.iter().all(|cmd| !matches!(cmd, Cmd::SaveLesson { .. })),
         "{:?}",

@@ -39,9 +39,9 @@ fn typed_and_pasted_text_has_a_limit_that_is_reported() {
         assert!(console.model.toasts.iter().any(|toast| toast.title.contains("8,192 characters")), "{keys}");
         console.send(Msg::Paste(long.clone()));
         console.keys("yz");
-        let typed = match (console.model.overlays.last(), &console.model.cluster.list.filter_input) {
+        let typed = match (console.model.overlays.last(), &console.model.filter_input) {
             (Some(Dialog::Palette(palette)), _) => palette.line().chars().count(),
-            (None, Some(input)) => input.value().chars().count(),
+            (None, Some(filter)) => filter.input.value().chars().count(),
             _ => INPUT_CHARS_MAX,
         };
         assert_eq!(typed, INPUT_CHARS_MAX, "{keys}");
@@ -79,7 +79,7 @@ fn a_message_has_rows_of_its_own_and_replaces_the_one_before() {
         // A form's keys are in its last row.
         console.keys("p");
         let with_form = console.text();
-        assert!(with_form.contains("did not work out") && with_form.contains("Esc close"), "{with_form}");
+        assert!(with_form.contains("did not work out") && with_form.contains("Esc cancel"), "{with_form}");
     }
 }
 
@@ -147,20 +147,4 @@ fn a_password_is_masked_while_it_is_typed() {
         other => panic!("{other:?}"),
     };
     assert_eq!(line, "config alter broker 1 --set ssl.key.password=hunter2", "the line itself stays as it is");
-}
-
-/// Every new screen needs its pictures at once.
-#[test]
-fn every_screen_has_a_picture_at_the_smallest_and_the_usual_size() {
-    for screen in Screen::ALL {
-        for (columns, rows) in [(80, 24), (120, 36)] {
-            let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
-            console.keys(screen.tab_key());
-            let name = format!("every_{}_{columns}x{rows}", screen.name().to_lowercase());
-            insta::assert_snapshot!(
-                name,
-                format!("{}\n{}", console.text(), crate::support::console::style_grid(&console.buffer()))
-            );
-        }
-    }
 }

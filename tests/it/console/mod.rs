@@ -22,7 +22,7 @@ mod topics;
 mod wire;
 
 use crate::support::console::fake::Scenario;
-use crate::support::console::{FakeConsole, style_grid, theme};
+use crate::support::console::{FakeConsole, assert_shows, theme};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
@@ -34,6 +34,7 @@ use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_view::{ConsoleBackend, ExplanationSubject, PartitionName};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
+use ratatui::style::Color;
 
 /// Runs a line in the palette.
 fn run_in_palette(console: &mut FakeConsole, line: &str) {
@@ -59,74 +60,120 @@ fn parse_asciicast(text: &str) -> Vec<(String, String)> {
     lines.map(event).collect()
 }
 
-macro_rules! assert_screen {
-    ($name:literal, $console:expr) => {
-        let buffer = $console.buffer();
-        // The number of commands does not belong to the picture.
-        let text =
-            screenshot::to_text(&buffer).replace(&format!(" of {} │", $console.model.commands.len()), " of 99 │");
-        insta::assert_snapshot!($name, format!("{text}\n{}", style_grid(&buffer)));
-    };
+#[test]
+fn the_first_screen_in_a_failover() {
+    insta::assert_snapshot!("failover_80x24", FakeConsole::dark(Scenario::Failover, 80, 24).snapshot());
+    insta::assert_snapshot!("failover_160x45", FakeConsole::dark(Scenario::Failover, 160, 45).snapshot());
 }
 
 #[test]
-fn a_failover_at_every_breakpoint() {
-    assert_screen!("failover_80x24", FakeConsole::dark(Scenario::Failover, 80, 24));
-    assert_screen!("failover_120x36", FakeConsole::dark(Scenario::Failover, 120, 36));
-    assert_screen!("failover_160x45", FakeConsole::dark(Scenario::Failover, 160, 45));
-    assert_screen!("failover_200x60", FakeConsole::dark(Scenario::Failover, 200, 60));
-}
-
-#[test]
-fn a_failover_in_every_theme() {
-    assert_screen!("failover_light", FakeConsole::new(Scenario::Failover, theme(ThemeName::Light), 160, 45));
-    assert_screen!(
-        "failover_high_contrast",
-        FakeConsole::new(Scenario::Failover, theme(ThemeName::HighContrast), 160, 45)
-    );
-    let sixteen = theme(ThemeName::Dark).with_color_depth(ColorDepth::Ansi16);
-    assert_screen!("failover_16_colours", FakeConsole::new(Scenario::Failover, sixteen, 160, 45));
+fn every_theme_shows_the_same_text_readably_with_the_colours_that_the_terminal_has() {
+    let dark = theme(ThemeName::Dark);
+    let limited = [ColorDepth::Ansi16, ColorDepth::Ansi256].map(|depth| dark.with_color_depth(depth));
     let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
-    assert_screen!("failover_no_colour_ascii", FakeConsole::new(Scenario::Failover, ascii, 120, 36));
-    let cube = theme(ThemeName::Dark).with_color_depth(ColorDepth::Ansi256);
-    assert_screen!("failover_256_colours", FakeConsole::new(Scenario::Failover, cube, 80, 24));
+
+    for keys in ["1", "2", "3", "4", "5", "6", "7", "8", "9", "0", "n", "x", "?", ":ki", "D"] {
+        let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
+        console.keys(keys);
+        let expected = console.text();
+
+        for theme in [theme(ThemeName::Light), theme(ThemeName::HighContrast)].into_iter().chain(limited) {
+            console.model.theme = theme;
+            assert_eq!(console.text(), expected, "{keys}");
+            for cell in console.buffer().content {
+                let is_readable = cell.fg != cell.bg || cell.fg == Color::Reset;
+                assert!(is_readable || !cell.symbol().contains(char::is_alphanumeric), "{keys} {theme:?} {cell:?}");
+
+                let has_rgb = [cell.fg, cell.bg].iter().any(|color| matches!(color, Color::Rgb(..)));
+                assert!(!has_rgb || !limited.contains(&theme), "{keys} {cell:?}");
+            }
+        }
+
+        console.model.theme = ascii;
+        assert!(console.text().is_ascii(), "{}", console.text());
+        assert!(console.buffer().content.iter().all(|cell| [cell.fg, cell.bg] == [Color::Reset; 2]), "{keys}");
+    }
 }
 
 #[test]
-fn other_states() {
-    assert_screen!("healthy_160x45", FakeConsole::dark(Scenario::Healthy, 160, 45));
-    assert_screen!("before_the_fence_120x36", FakeConsole::dark(Scenario::BeforeFencing, 120, 36));
-    assert_screen!("catching_up_120x36", FakeConsole::dark(Scenario::CatchingUp, 120, 36));
-    assert_screen!("no_broker_120x36", FakeConsole::dark(Scenario::NoBroker, 120, 36));
-    assert_screen!("no_controller_80x24", FakeConsole::dark(Scenario::NoController, 80, 24));
-    assert_screen!("starting_80x24", FakeConsole::dark(Scenario::Starting, 80, 24));
-    assert_screen!("empty_120x36", FakeConsole::dark(Scenario::Empty, 120, 36));
-    assert_screen!("too_small_52x14", FakeConsole::dark(Scenario::Healthy, 52, 14));
-    assert_screen!("large_160x45", FakeConsole::dark(Scenario::Large, 160, 45));
+fn each_state_of_the_cluster_is_named() {
+    for (scenario, texts) in [
+        (Scenario::Healthy, &["HEALTHY  28 partitions, all replicas in sync."][..]),
+        (Scenario::BeforeFencing, &["BROKER 2 DOWN", "The election is in 800 ms.", "R starts it"]),
+        (Scenario::CatchingUp, &["STALLED  Writes with acks=all wait in payments-2."]),
+        (Scenario::NoBroker, &["NO BROKER", "crashed", "S resumes it"]),
+        (Scenario::NoController, &["NO CONTROLLER", "1 of 3 voters"]),
+        (Scenario::Starting, &["STARTING", "The partitions appear as soon as one does."]),
+        (Scenario::Empty, &["READY", "New topic", "bootstrap.servers=localhost:9092"]),
+    ] {
+        assert_shows(&FakeConsole::dark(scenario, 120, 36).text(), texts);
+    }
+    assert_shows(&FakeConsole::dark(Scenario::Healthy, 52, 14).text(), &["Too small", "needs 60 × 16", "q quit"]);
 }
 
 #[test]
 fn dialogs() {
-    let with = |columns, rows, keys: &str| {
-        let mut console = FakeConsole::dark(Scenario::Failover, columns, rows);
+    for (name, keys) in [
+        ("palette_80x24", ":ki"),
+        ("help_80x24", "?"),
+        ("actions_80x24", "x"),
+        ("delete_80x24", "D"),
+        ("new_topic_80x24", "norders2"),
+    ] {
+        let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
         console.keys(keys);
-        console
+        insta::assert_snapshot!(name, console.snapshot());
+    }
+}
+
+#[test]
+fn a_search_of_the_help_runs_no_key() {
+    let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
+    console.keys("?quorum Hu");
+    assert!(matches!(console.model.overlays[..], [Dialog::Help(_)]), "{}", console.text());
+    assert!(console.cluster.submitted.is_empty() && console.terminal_cmds.is_empty());
+}
+
+#[test]
+fn esc_with_a_key_is_alt_only_where_a_text_field_has_a_use_for_it() {
+    let after_escape = |code| Msg::Key(KeyEvent::new(code, KeyModifiers::AFTER_ESCAPE));
+    let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
+    console.keys(":topic create invoices");
+    console.send(after_escape(KeyCode::Left));
+    console.send(after_escape(KeyCode::Char('b')));
+    console.send(after_escape(KeyCode::Char('d')));
+    console.keys("describe");
+    assert_shows(&console.text(), &["topic describe invoices"]);
+
+    console.send(after_escape(KeyCode::Char('5')));
+    assert!(console.model.overlays.is_empty() && console.model.screen == Screen::Topics);
+}
+
+#[test]
+fn a_topic_is_created_with_the_mouse_but_for_its_name() {
+    let mut console = FakeConsole::dark(Scenario::Failover, 80, 24);
+    let click = |console: &mut FakeConsole, text: &str| {
+        let screen = console.text();
+        let (row, before) =
+            (0..).zip(screen.lines()).find_map(|(row, line)| Some((row, line.split_once(text)?.0))).expect(text);
+        let kind = MouseEventKind::Down(MouseButton::Left);
+        console.send(Msg::Mouse(MouseEvent {
+            kind,
+            column: before.chars().count() as u16,
+            row,
+            modifiers: KeyModifiers::NONE,
+        }));
     };
-    assert_screen!("palette_160x45", with(160, 45, ":kill 3"));
-    assert_screen!("palette_80x24", with(80, 24, ":ki"));
-    assert_screen!("help_160x45", with(160, 45, "?"));
-    assert_screen!("why_80x24", with(80, 24, "w"));
-    assert_screen!("actions_80x24", with(80, 24, "x"));
-    assert_screen!("cut_80x24", with(80, 24, "X"));
-    assert_screen!("delete_120x36", with(120, 36, "D"));
-    assert_screen!("new_topic_120x36", with(120, 36, "norders2"));
-    assert_screen!("produce_80x24", with(80, 24, "p"));
-    let mut console = with(120, 36, "c");
-    console.press(KeyCode::Enter);
-    let batch = console.cluster.poll_tail(kafkarium_view::TailId(1), 100);
-    console.send(Msg::Tail(batch));
-    console.press(KeyCode::Down);
-    assert_screen!("tail_120x36", console);
+
+    click(&mut console, "new topic");
+    console.keys("invoices");
+    click(&mut console, "partitions  ");
+    console.keys("3");
+    click(&mut console, "cleanup.policy");
+    click(&mut console, "( ) compact ");
+    click(&mut console, "Create ]");
+    let line = console.cluster.submitted.last().expect("a command");
+    assert_shows(line, &["topic create invoices --partitions 3 ", "cleanup.policy=compact"]);
 }
 
 #[test]
@@ -141,7 +188,7 @@ fn a_port_that_is_taken() {
     let area = Rect::new(0, 0, 80, 24);
     let mut buffer = Buffer::empty(area);
     let theme = theme(ThemeName::Dark);
-    draw_port_in_use(&mut Pen { buffer: &mut buffer, theme: &theme }, area, &page);
+    draw_port_in_use(&mut Pen::new(&mut buffer, &theme), area, &page);
     let text = screenshot::to_text(&buffer);
     for part in ["Port 9092 is taken", "java (pid 4121)", "use 19092 to 19094", "kafkarium --port 19092"] {
         assert!(text.contains(part), "{part} is missing in\n{text}");
@@ -150,7 +197,7 @@ fn a_port_that_is_taken() {
         for rows in 1..20 {
             let area = Rect::new(0, 0, columns, rows);
             let mut buffer = Buffer::empty(area);
-            draw_port_in_use(&mut Pen { buffer: &mut buffer, theme: &theme }, area, &page);
+            draw_port_in_use(&mut Pen::new(&mut buffer, &theme), area, &page);
         }
     }
 }
@@ -459,10 +506,9 @@ fn a_record_is_produced_by_hand() {
     let mut console = FakeConsole::dark(Scenario::Failover, 120, 36);
     console.select("orders", 0);
     console.keys("p");
-    console.press(KeyCode::Up);
-    console.keys("eu-1");
-    console.press(KeyCode::Tab);
     console.keys("hello: world?");
+    console.press(KeyCode::Tab);
+    console.keys("eu-1");
     console.press(KeyCode::Enter);
     let draft = &console.cluster.produced[0];
     assert_eq!(

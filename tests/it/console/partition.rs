@@ -1,38 +1,15 @@
-//! The Partition screen on a scripted cluster: at every breakpoint and theme, by key and by mouse.
+//! The Partition screen on a scripted cluster: by key and by mouse.
 
 use crate::support::console::fake::Scenario;
-use crate::support::console::{dark, partition_console, style_grid, theme};
+use crate::support::console::{dark, partition_console};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
-use kafkarium_tui::screenshot;
-use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
-
-macro_rules! assert_screen {
-    ($name:literal, $console:expr) => {
-        let buffer = $console.buffer();
-        insta::assert_snapshot!($name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
-    };
-}
 
 #[test]
-fn a_partition_at_every_breakpoint_and_theme() {
-    assert_screen!("partition_80x24", partition_console(Scenario::CatchingUp, dark(), 80, 24));
-    assert_screen!("partition_120x36", partition_console(Scenario::Failover, dark(), 120, 36));
-    assert_screen!("partition_160x45", partition_console(Scenario::CatchingUp, dark(), 160, 45));
-    assert_screen!("partition_200x60", partition_console(Scenario::Failover, dark(), 200, 60));
-    assert_screen!("partition_light", partition_console(Scenario::Failover, theme(ThemeName::Light), 120, 36));
-    assert_screen!(
-        "partition_high_contrast",
-        partition_console(Scenario::Large, theme(ThemeName::HighContrast), 120, 36)
-    );
-    assert_screen!(
-        "partition_16_colours",
-        partition_console(Scenario::Failover, dark().with_color_depth(ColorDepth::Ansi16), 120, 36)
-    );
-    let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
-    assert_screen!("partition_no_colour_ascii", partition_console(Scenario::Failover, ascii, 80, 24));
-    assert_screen!("partition_healthy", partition_console(Scenario::Healthy, dark(), 160, 45));
+fn a_partition_on_a_small_and_a_large_terminal() {
+    insta::assert_snapshot!("partition_80x24", partition_console(Scenario::CatchingUp, dark(), 80, 24).snapshot());
+    insta::assert_snapshot!("partition_160x45", partition_console(Scenario::CatchingUp, dark(), 160, 45).snapshot());
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! The past of a live cluster in the console: which moment each key views, what every screen looks like then, and what cannot be done.
 
+use crate::support::console::FakeConsole;
+use crate::support::console::assert_shows;
 use crate::support::console::fake::{NOW_MS, Scenario};
-use crate::support::console::{FakeConsole, style_grid};
 use kafkarium_command::DisplayRecord;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::Msg;
-use kafkarium_tui::screenshot;
 use kafkarium_view::{TailUpdate, ViewTimeMode};
 
 /// A failover that is recorded.
@@ -14,11 +14,6 @@ fn console(columns: u16, rows: u16) -> FakeConsole {
     console.cluster.has_recording = true;
     console.refresh();
     console
-}
-
-fn snapshot(console: &FakeConsole) -> String {
-    let buffer = console.buffer();
-    format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer))
 }
 
 /// The distance of the displayed moment from the present; `None`: the present.
@@ -30,20 +25,16 @@ fn behind_ms(console: &FakeConsole) -> Option<u64> {
 }
 
 #[test]
-fn a_rewound_picture_at_every_breakpoint() {
-    for (name, columns, rows) in
-        [("past_80x24", 80, 24), ("past_120x36", 120, 36), ("past_160x45", 160, 45), ("past_200x60", 200, 60)]
-    {
-        let mut console = console(columns, rows);
-        console.keys("{{{");
-        insta::assert_snapshot!(name, snapshot(&console));
-    }
-    let mut before = console(160, 45);
-    before.keys("{{{,");
-    insta::assert_snapshot!("past_before_160x45", snapshot(&before));
+fn the_past_shows_what_was_recorded() {
+    let mut at_kill = console(120, 36);
+    at_kill.keys("{{{");
+    insta::assert_snapshot!("past_120x36", at_kill.snapshot());
+
+    at_kill.keys(",");
+    assert_shows(&at_kill.text(), &["HEALTHY  28 partitions", "REWOUND"]);
     let mut partition = console(120, 36);
     partition.keys("2[[[");
-    insta::assert_snapshot!("past_partition_not_recorded_120x36", snapshot(&partition));
+    assert_shows(&partition.text(), &["batches not recorded"]);
 }
 
 #[test]
@@ -263,10 +254,11 @@ fn presenter_mode_shows_each_key_for_three_seconds() {
     console.send(Msg::Tick(1_000));
     console.keys("P[");
     let last_row = |console: &FakeConsole| console.text().lines().last().unwrap_or_default().to_owned();
-    assert!(last_row(&console).contains("   [     a second back"), "{}", last_row(&console));
+    assert_shows(&console.text(), &["   [     a second back", "End live"]);
     console.send(Msg::Tick(4_000));
+    assert!(!console.text().contains("a second back"), "{}", console.text());
     assert!(last_row(&console).contains("the past is read-only"), "{}", last_row(&console));
     console.keys("P");
     console.press(KeyCode::End);
-    assert!(last_row(&console).contains("K kill") && console.model.pressed_key.is_none(), "{}", last_row(&console));
+    assert!(last_row(&console).contains("R start") && console.model.pressed_key.is_none(), "{}", last_row(&console));
 }

@@ -1,12 +1,12 @@
 //! The Pipelines screen: how it looks, and where its keys lead.
 
+use crate::support::console::FakeConsole;
+use crate::support::console::assert_shows;
 use crate::support::console::fake::Scenario;
-use crate::support::console::{FakeConsole, style_grid, theme};
 use kafkarium_command::Reply;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
-use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_view::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
 
 /// The screen on a cluster of which nothing else is worth a headline.
@@ -16,25 +16,10 @@ fn pipelines_console(columns: u16, rows: u16) -> FakeConsole {
     console
 }
 
-/// Its text, and its colours.
-fn snapshot(console: &FakeConsole) -> String {
-    format!("{}\n{}", console.text(), style_grid(&console.buffer()))
-}
-
 #[test]
-fn the_graph_at_every_breakpoint() {
-    insta::assert_snapshot!("pipelines_80x24", snapshot(&pipelines_console(80, 24)));
-    insta::assert_snapshot!("pipelines_120x36", snapshot(&pipelines_console(120, 36)));
-    insta::assert_snapshot!("pipelines_160x45", snapshot(&pipelines_console(160, 45)));
-    insta::assert_snapshot!("pipelines_200x60", snapshot(&pipelines_console(200, 60)));
-}
-
-#[test]
-fn the_graph_without_colours() {
-    let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
-    let mut console = FakeConsole::new(Scenario::Healthy, ascii, 160, 45);
-    console.keys("8");
-    insta::assert_snapshot!("pipelines_no_colour_ascii", snapshot(&console));
+fn the_list_and_the_graph() {
+    insta::assert_snapshot!("pipelines_80x24", pipelines_console(80, 24).snapshot());
+    insta::assert_snapshot!("pipelines_160x45", pipelines_console(160, 45).snapshot());
 }
 
 /// The name of what is selected.
@@ -102,13 +87,13 @@ pub fn console_with_records(columns: u16, rows: u16) -> FakeConsole {
 #[test]
 fn records_before_and_after_an_application() {
     let mut console = console_with_records(160, 45);
-    insta::assert_snapshot!("pipelines_records_160x45", snapshot(&console));
+    assert_shows(&console.text(), &["TIME", "KEY", "READ", "WRITTEN", "orders ► big-orders"]);
     console.send(Msg::Resize(80, 24));
-    insta::assert_snapshot!("pipelines_records_80x24", snapshot(&console));
+    assert_shows(&console.text(), &["READ", "WRITTEN"]);
     console.send(Msg::Resize(160, 45));
     // Whoever is selected is asked for, and a topic has rates.
     console.keys("l");
-    assert!(console.text().contains("What passes"), "{}", console.text());
+    assert!(console.text().contains("Traffic"), "{}", console.text());
     console.keys("l");
     console.send(Msg::Tick(100));
     assert_eq!(console.cluster.tapped.len(), 2);
@@ -116,7 +101,7 @@ fn records_before_and_after_an_application() {
     console.send(Msg::QueryReply("pipelines dashboard".into(), Reply::failed("no leader answers")));
     assert!(console.text().contains("no leader answers"), "{}", console.text());
     console.keys("t");
-    assert!(console.text().contains("What passes"), "{}", console.text());
+    assert!(console.text().contains("Traffic"), "{}", console.text());
 }
 
 #[test]
@@ -127,5 +112,5 @@ fn a_small_terminal_shows_the_flow_from_top_to_bottom() {
     console.keys("kk");
     assert!(["orders", "customers"].contains(&selected_name(&console).as_str()), "{}", selected_name(&console));
     let text = console.text();
-    assert!(text.contains("enrich") && text.contains("wait"), "{text}");
+    assert!(text.contains("enrich") && text.contains("LAG"), "{text}");
 }

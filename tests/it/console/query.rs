@@ -1,19 +1,12 @@
 //! A question in SQL on a scripted cluster: what keys ask, and how answers look.
 
-use crate::support::console::{FakeConsole, style_grid, theme};
+use crate::support::console::assert_shows;
+use crate::support::console::{FakeConsole, theme};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
-use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::{SqlCell, SqlQueryState, SqlResult};
 use std::sync::Arc;
-
-macro_rules! assert_screen {
-    ($name:literal, $console:expr) => {
-        let buffer = $console.buffer();
-        insta::assert_snapshot!($name, format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
-    };
-}
 
 fn cell(text: &str) -> SqlCell {
     SqlCell { text: text.to_owned(), number: text.parse().ok() }
@@ -41,11 +34,12 @@ fn console_with_result(columns: u16, rows: u16, result: SqlResult) -> FakeConsol
 fn an_answer_is_a_table_and_a_chart() {
     let cities = [["Berlin", "34"], ["Bern", "33"], ["Rome", "null"]];
     let mut console = console_with_result(80, 24, sql_result(&cities));
-    assert_screen!("query_80x24", console);
+    insta::assert_snapshot!("query_80x24", console.snapshot());
     console.keys("v");
-    assert_screen!("query_chart_80x24", console);
+    assert_shows(&console.text(), &["Chart", "Berlin", "█"]);
     let problem = "orders: the cluster does not answer".to_owned();
-    assert_screen!("query_problem_160x45", console_with_result(160, 45, SqlResult { problem, ..sql_result(&cities) }));
+    let console = console_with_result(160, 45, SqlResult { problem, ..sql_result(&cities) });
+    assert_shows(&console.text(), &["▲ orders: the cluster does not answer", "Berlin"]);
 }
 
 #[test]

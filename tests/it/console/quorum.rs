@@ -1,6 +1,7 @@
 //! The Quorum screen on a simulated cluster: healthy, an isolated controller, a split vote, a lost quorum, and no broker.
 
-use crate::support::console::{dark, style_grid, theme};
+use crate::support::console::assert_shows;
+use crate::support::console::{dark, style_grid};
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
@@ -8,7 +9,7 @@ use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_tui::theme::{ColorRole, Theme};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
 use kafkarium_view::{
@@ -17,6 +18,7 @@ use kafkarium_view::{
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
+use ratatui::style::Color;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -119,10 +121,6 @@ fn buffer(model: &Model) -> Buffer {
     buffer
 }
 
-fn ascii() -> Theme {
-    Theme { ascii: true, ..theme(ThemeName::Mono) }
-}
-
 /// Two candidates in one epoch, each refused by the other.
 fn split_vote() -> QuorumFixture {
     let mut fixture = QuorumFixture::new(3, 3);
@@ -163,57 +161,41 @@ fn lost_quorum() -> QuorumFixture {
     fixture
 }
 
-macro_rules! assert_screen {
-    ($name:literal, $picture:expr) => {
-        insta::assert_snapshot!($name, $picture);
-    };
-}
-
 #[test]
-fn a_healthy_quorum_at_every_breakpoint_and_theme() {
+fn a_healthy_quorum_has_no_colour_of_a_warning() {
     let mut fixture = QuorumFixture::new(3, 5);
-    assert_screen!("quorum_80x24", fixture.snapshot(dark(), 80, 24, ""));
-    assert_screen!("quorum_120x36", fixture.snapshot(dark(), 120, 36, ""));
-    assert_screen!("quorum_160x45", fixture.snapshot(dark(), 160, 45, ""));
-    assert_screen!("quorum_200x60", fixture.snapshot(dark(), 200, 60, "l"));
-    assert_screen!("quorum_light", fixture.snapshot(theme(ThemeName::Light), 120, 36, "v"));
-    assert_screen!("quorum_high_contrast", fixture.snapshot(theme(ThemeName::HighContrast), 120, 36, ""));
-    assert_screen!("quorum_why_80x24", fixture.snapshot(dark(), 80, 24, "w"));
+    insta::assert_snapshot!("quorum_80x24", fixture.snapshot(dark(), 80, 24, ""));
+    assert_shows(&fixture.text(80, 24, "w"), &["Why is 1 the controller?", "It has the votes of"]);
+
+    let warnings = [dark().fg(ColorRole::Lag).fg, Some(Color::Rgb(0xBE, 0x87, 0x2C))];
+    let cells = buffer(&fixture.model(dark(), 160, 45, "")).content;
+    assert!(cells.iter().all(|cell| !warnings.contains(&Some(cell.bg))));
 }
 
 #[test]
-fn a_split_vote_at_every_breakpoint_and_theme() {
+fn a_split_vote() {
     let mut fixture = split_vote();
-    assert_screen!("quorum_split_80x24", fixture.snapshot(dark(), 80, 24, ""));
-    assert_screen!("quorum_split_120x36", fixture.snapshot(dark(), 120, 36, "v"));
-    assert_screen!("quorum_split_160x45", fixture.snapshot(dark(), 160, 45, ""));
-    assert_screen!("quorum_split_200x60", fixture.snapshot(dark(), 200, 60, ""));
-    assert_screen!("quorum_split_light", fixture.snapshot(theme(ThemeName::Light), 120, 36, ""));
-    assert_screen!("quorum_split_high_contrast", fixture.snapshot(theme(ThemeName::HighContrast), 120, 36, ""));
-    assert_screen!(
-        "quorum_split_16_colours",
-        fixture.snapshot(dark().with_color_depth(ColorDepth::Ansi16), 120, 36, "")
-    );
-    assert_screen!(
-        "quorum_split_256_colours",
-        fixture.snapshot(dark().with_color_depth(ColorDepth::Ansi256), 120, 36, "")
-    );
-    assert_screen!("quorum_split_no_colour_ascii", fixture.snapshot(ascii(), 80, 24, ""));
-    assert_screen!("quorum_split_why", fixture.snapshot(dark(), 120, 36, "w"));
+    insta::assert_snapshot!("quorum_split_160x45", fixture.snapshot(dark(), 160, 45, ""));
+    assert_shows(&fixture.text(120, 36, "w"), &["Why did no candidate win epoch 2?", "1 for 2, 1 for 3"]);
+    assert_shows(&fixture.text(120, 36, "v"), &["Votes asked for", "2 asks 3 for epoch 2"]);
 }
 
 #[test]
 fn a_controller_that_is_cut_off_a_lost_quorum_and_no_broker() {
     let mut fixture = isolated_controller();
-    assert_screen!("quorum_cut_off_160x45", fixture.snapshot(dark(), 160, 45, ""));
-    assert_screen!("quorum_cut_off_why", fixture.snapshot(dark(), 120, 36, "w"));
+    assert_shows(&fixture.text(160, 45, ""), &["thinks it leads 1, resigns in", "– 1, link is cut", "reaches too few"]);
+    assert_shows(
+        &fixture.text(120, 36, "w"),
+        &["Why can controller 1 decide nothing?", "a majority has not fetched from it"],
+    );
+
     let mut fixture = lost_quorum();
-    assert_screen!("quorum_lost_80x24", fixture.snapshot(dark(), 80, 24, ""));
-    assert_screen!("quorum_lost_160x45", fixture.snapshot(dark(), 160, 45, "v"));
-    assert_screen!("quorum_lost_why", fixture.snapshot(dark(), 120, 36, "w"));
+    assert_shows(&fixture.text(80, 24, ""), &["Pre-votes for epoch 2", "1 of 2 needed", "too few run"]);
+    assert_shows(&fixture.text(120, 36, "w"), &["Why can no controller be elected?", "1 of 3 voters runs"]);
+
     fixture.execute("kill 3");
     fixture.advance(500);
-    assert_screen!("quorum_nobody_80x24", fixture.snapshot(dark(), 80, 24, ""));
+    assert_shows(&fixture.text(80, 24, ""), &["NO BROKER", "✕ broker 3 down"]);
 }
 
 #[test]

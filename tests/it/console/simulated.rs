@@ -31,6 +31,7 @@ fn a_world_is_rewound_to_an_event_and_a_command_there_begins_another_history() {
     assert!(sim.at_ms() < now_ms, "the clock goes back");
     assert_eq!(press(&mut sim.consoles[1], '}'), Some(format!("rewind --to {now_ms}ms")));
     let forecast = CommandEffectPreview { line: "kill 1".into(), effect: None, undo: None, preview: None };
+    press(&mut sim.consoles[1], 'K');
     update(&mut sim.consoles[1], Msg::Forecast(forecast));
     assert!(sim.screens().contains("starts a new history"), "{}", sim.screens());
 }

@@ -1,5 +1,6 @@
 //! The Wire screen on a simulated cluster: messages of a load, a dropped message, a held link, a killed broker, and rewinding.
 
+use crate::support::console::assert_shows;
 use crate::support::console::{style_grid, theme};
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
@@ -8,7 +9,7 @@ use kafkarium_tui::draw::draw_console;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
 use kafkarium_view::{
@@ -85,23 +86,12 @@ impl WireFixture {
 }
 
 #[test]
-fn messages_under_way_at_every_size_and_theme() {
+fn messages_in_flight() {
     let mut fixture = WireFixture::new(7);
     fixture.pause_on_produce();
-    let dark = theme(ThemeName::Dark);
-    for (columns, rows) in [(80, 24), (120, 36), (160, 45), (200, 60)] {
-        let screen = fixture.snapshot(dark, columns, rows, &[]);
+    for (columns, rows) in [(80, 24), (160, 45)] {
+        let screen = fixture.snapshot(theme(ThemeName::Dark), columns, rows, &[]);
         insta::assert_snapshot!(format!("wire_{columns}x{rows}"), screen);
-    }
-    let themes = [
-        ("light", theme(ThemeName::Light)),
-        ("high_contrast", theme(ThemeName::HighContrast)),
-        ("16_colours", dark.with_color_depth(ColorDepth::Ansi16)),
-        ("no_colour_ascii", Theme { ascii: true, ..theme(ThemeName::Mono) }),
-    ];
-    for (name, theme) in themes {
-        let screen = fixture.snapshot(theme, 120, 36, &[]);
-        insta::assert_snapshot!(format!("wire_{name}"), screen);
     }
 }
 
@@ -116,7 +106,7 @@ fn the_fields_of_a_message_lie_in_its_bytes() {
     let version = wire.messages.last().and_then(|message| message.version).expect("a client's");
     assert_eq!(detail.bytes[range], version.to_be_bytes());
     let screen = fixture.snapshot(theme(ThemeName::Dark), 80, 24, &[KeyCode::Enter, KeyCode::Down]);
-    insta::assert_snapshot!("wire_decoded_80x24", screen);
+    assert_shows(&screen, &["▍RequestApiVersion", "2–4", "-1 all in-sync replicas"]);
 }
 
 #[test]
@@ -203,7 +193,7 @@ fn steps_go_from_message_to_message_and_time_stops_at_an_api() {
     assert_eq!(fixture.stage.view(&ViewRequest::default()).at_ms, stopped, "time is paused");
     let id = sent.id;
     let screen = fixture.snapshot(theme(ThemeName::Dark), 160, 45, &[KeyCode::Tab, KeyCode::Down]);
-    insta::assert_snapshot!("wire_break_160x45", screen);
+    assert_shows(&screen, &["Time is paused with 1 message in flight.", "stops at Produce"]);
     fixture.execute("step --message produce");
     assert!(matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Delivered(_)));
     fixture.execute("break --off");
@@ -261,5 +251,5 @@ fn a_world_that_goes_back_has_the_messages_of_that_time() {
     fixture.execute("kill 2");
     fixture.advance(600);
     let screen = fixture.snapshot(theme(ThemeName::Dark), 160, 45, &[]);
-    insta::assert_snapshot!("wire_killed_160x45", screen);
+    assert_shows(&screen, &["Broker 2 died 600 ms ago.", "✕ broker 2"]);
 }

@@ -41,7 +41,10 @@ fn the_demo_opens_with_orders_which_stays_open_while_other_topics_are_worse() {
 fn the_free_rows_of_a_large_terminal_show_the_scene_and_keep_the_headline() {
     let console = console_after(&["demo"], 160, 45);
     let text = console.text();
-    assert!(text.contains("Scene of orders-0  1 of 6 partitions shown") && text.contains('■'), "{text}");
+    assert!(
+        text.contains("Scene of orders-0") && text.contains("1 of 6 partitions shown") && text.contains('■'),
+        "{text}"
+    );
     assert!(text.contains("HEALTHY  14 partitions"), "{text}");
     assert!(console.model.view_request().wire.is_none(), "it needs no capture of messages");
 }

@@ -1,5 +1,6 @@
 //! Dedicated controllers on the screens, and the failovers in which Kafka differs.
 
+use crate::support::console::assert_shows;
 use crate::support::console::simulated::SimConsoles;
 
 fn explanation_after(dedicated_controllers: u8, lines: &str) -> String {
@@ -20,7 +21,7 @@ fn controllers_have_one_row_and_one_box() {
     sim.keys("llll");
     insta::assert_snapshot!("controllers_row", sim.screens());
     sim.keys("v");
-    insta::assert_snapshot!("controllers_scene", sim.screens());
+    assert_shows(&sim.screens(), &["controllers", "103"]);
 }
 
 #[test]

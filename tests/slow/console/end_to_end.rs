@@ -33,7 +33,7 @@ fn a_topic_is_queried_with_sql() {
     wait_until_healthy(&mut terminal);
     terminal.keys("5/payments");
     terminal.keys("\r");
-    terminal.wait_for_text("payments, settings");
+    terminal.wait_for_text("/payments   1 of 1");
     terminal.keys("S");
     terminal.wait_for_text("select * from payments where timestamp > ago('5 min') limit 100");
 

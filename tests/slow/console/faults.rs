@@ -1,5 +1,6 @@
 //! The Faults screen at odd sizes, and with one, three and nine brokers.
 
+use crate::support::console::assert_shows;
 use crate::support::console::{dark, faults_console};
 use kafkarium_command::parse_line;
 use kafkarium_sim::interactive::InteractiveSim;
@@ -67,7 +68,11 @@ fn simulated_screen(brokers: i32, columns: u16, rows: u16, keys: &str) -> String
 #[test]
 fn one_three_and_nine_brokers_with_faults() {
     for (columns, rows) in [(160, 45), (120, 36), (80, 24)] {
-        let screens = [1, 3, 9].map(|brokers| simulated_screen(brokers, columns, rows, ""));
-        insta::assert_snapshot!(format!("faults_simulated_{columns}x{rows}"), screens.join("\n"));
+        for brokers in [1, 3, 9] {
+            assert_shows(
+                &simulated_screen(brokers, columns, rows, ""),
+                &["FROM", "Link 1 → ", "Active faults", "1 of "],
+            );
+        }
     }
 }

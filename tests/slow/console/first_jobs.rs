@@ -1,4 +1,5 @@
-//! The first jobs of a new user, on the real program in a terminal, with only the keys that the screen shows at that moment.
+//! The first jobs of a new user, on the real program in a terminal, with only the keys that the screen shows at that moment, and those
+//! that select and open a row.
 
 use crate::support::console::demo::up_command;
 use crate::support::terminal::PtyTerminal;
@@ -32,11 +33,11 @@ fn selected_name(terminal: &PtyTerminal) -> Option<String> {
 
 /// Moves down to a row of the first screen.
 fn select_row(terminal: &mut PtyTerminal, name: &str) {
-    terminal.wait_for_text("j k row");
+    terminal.wait_for_text("h l broker");
     while let before = selected_name(terminal)
         && before.as_deref() != Some(name)
     {
-        press(terminal, "j", "j k row");
+        terminal.keys("j");
         terminal.wait_until("the next row", |terminal| selected_name(terminal).is_some_and(|now| Some(now) != before));
     }
 }
@@ -50,18 +51,23 @@ fn write_and_read_a_new_topic(terminal: &mut PtyTerminal) {
     press(terminal, "n", "n new topic");
     terminal.keys("notes");
     press(terminal, "↵", "↵ create");
-    wait_for_row(terminal, &["▍", "notes"]);
+    wait_for_row(terminal, &["▍", "notes-0"]);
     press(terminal, "p", "p produce");
     terminal.keys("hello");
     press(terminal, "↵", "↵ send");
     wait_for_row(terminal, &["✓", "notes-"]);
-    press(terminal, "Esc", "Esc close");
-    terminal.wait_until("no form", |terminal| !terminal.text().contains("Esc close"));
+    press(terminal, "Esc", "Esc cancel");
     press(terminal, "c", "c consume");
     press(terminal, "↵", "↵ read");
-    terminal.wait_for_text("hello");
-    press(terminal, "Esc", "Esc close");
-    terminal.wait_until("no records", |terminal| !terminal.text().contains("Esc close"));
+    wait_for_row(terminal, &["▍", "hello"]);
+    // The first press may only dismiss the message about the record.
+    while !terminal.text().contains("h l broker") {
+        let before = terminal.text().contains("Sent 1 record");
+        press(terminal, "Esc", "Esc back");
+        terminal.wait_until("a step back", |terminal| {
+            terminal.text().contains("h l broker") || terminal.text().contains("Sent 1 record") != before
+        });
+    }
 }
 
 fn kill_and_start_a_leader(terminal: &mut PtyTerminal) {
@@ -83,12 +89,14 @@ fn kill_and_start_a_leader(terminal: &mut PtyTerminal) {
 fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
     wait_for_row(terminal, &["orders-app", "keeps up"]);
     select_row(terminal, "orders-app");
-    press(terminal, "↵", "↵ open");
+    terminal.keys("\r");
     press(terminal, "Tab", "Tab pane");
     press(terminal, "p", "p pause");
+    press(terminal, "p", "p to consume pause");
     terminal.wait_for_text("1 fault");
-    press(terminal, "j", "j k member");
+    terminal.keys("j");
     press(terminal, "p", "p pause");
+    press(terminal, "p", "p to consume pause");
     terminal.wait_for_text("2 faults");
     press(terminal, "1", "1 Cluster");
     wait_for_row(terminal, &["LAG GROWS", "orders-app"]);
@@ -106,7 +114,7 @@ fn play_first_jobs(columns: u16, rows: u16) {
     write_and_read_a_new_topic(terminal);
     select_row(terminal, "orders");
     if terminal.text().contains("▸ orders") {
-        press(terminal, "↵", "↵ open");
+        terminal.keys("\r");
     }
     wait_for_row(terminal, &["orders-5", "◆ leader"]);
     kill_and_start_a_leader(terminal);

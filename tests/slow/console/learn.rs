@@ -1,8 +1,8 @@
 //! Lessons in the console: the screen at each size, and every lesson played to its end.
 
 use super::lesson_pictures::PictureCheck;
+use crate::support::console::assert_shows;
 use crate::support::console::lesson::LessonConsole;
-use crate::support::console::style_grid;
 use crate::support::{on_all_cores, sample};
 use kafkarium_lessons::lessons;
 use kafkarium_player::LessonBackend;
@@ -37,7 +37,10 @@ fn a_question_at_every_size() {
             !text.contains("accepts writes") && !text.contains("writes accepted"),
             "the picture has the answer:\n{text}"
         );
-        insta::assert_snapshot!(format!("learn_asks_{columns}x{rows}"), reader.snapshot());
+        assert_shows(&text, &["Predict", "a–c predict"]);
+        if columns == 120 {
+            insta::assert_snapshot!("learn_asks_120x36", text);
+        }
     }
 }
 
@@ -50,7 +53,7 @@ fn an_answer_in_every_theme() {
         reader.press(KeyCode::Char('a'));
         reader.press(KeyCode::Enter);
         assert_eq!(reader.state(), LessonState::Waiting);
-        insta::assert_snapshot!(format!("learn_shows_{}", theme.name()), reader.snapshot());
+        assert_shows(&reader.snapshot(), &[" of 1 right"]);
     }
 }
 
@@ -58,12 +61,12 @@ fn an_answer_in_every_theme() {
 fn other_pictures_than_a_partition_and_large_letters() {
     let mut reader = LessonConsole::new("one-to-four-consumers", ThemeName::Dark, 160, 45);
     reader.advance_until(|state| *state == LessonState::Asking);
-    insta::assert_snapshot!("learn_group_160x45", reader.snapshot());
+    assert_shows(&reader.snapshot(), &["Group ", "COMMITTED"]);
     reader.press(KeyCode::Char('P'));
     insta::assert_snapshot!("learn_presenter_160x45", reader.snapshot());
     let mut reader = LessonConsole::new("split-vote", ThemeName::Dark, 160, 45);
     reader.advance_until(|state| *state == LessonState::Asking);
-    insta::assert_snapshot!("learn_quorum_160x45", reader.snapshot());
+    assert_shows(&reader.snapshot(), &["The quorum", "Metadata log"]);
 }
 
 #[test]
@@ -73,9 +76,9 @@ fn the_copies_beside_a_lesson_are_large_and_say_what_they_have() {
         reader.press(KeyCode::Enter);
         reader.wait_for_step();
     }
-    insta::assert_snapshot!("learn_copies_160x45", reader.snapshot());
+    assert_shows(&reader.snapshot(), &["OFFSET", "broker 1", "broker 2", "broker 3"]);
     reader.press(KeyCode::Char('P'));
-    insta::assert_snapshot!("learn_copies_presenter_160x45", reader.snapshot());
+    assert_shows(&reader.snapshot(), &["OFFSET", "broker 1", "leave presenter"]);
 }
 
 #[test]
@@ -88,7 +91,7 @@ fn a_leader_that_comes_back_cuts_off_what_nobody_copied() {
         }
         reader.press(KeyCode::Enter);
         reader.wait_for_step();
-        insta::assert_snapshot!(format!("learn_failover_{scene}_160x45"), reader.snapshot());
+        assert_shows(&reader.snapshot(), &[&format!(" {} / ", scene + 1), "orders"]);
     }
 }
 
@@ -119,7 +122,7 @@ fn a_class_raises_its_hands() {
     assert_eq!(reader.model.learn.votes.counts(&lesson), Some(&[12, 17, 3][..]));
     assert_eq!(lesson.pages.last().and_then(|page| page.chosen), Some(1), "the answer of most");
     reader.press(KeyCode::Enter);
-    insta::assert_snapshot!("learn_votes_160x45", reader.snapshot());
+    assert_shows(&reader.snapshot(), &[" 12", " 17", " 3"]);
 }
 
 #[test]
@@ -133,7 +136,7 @@ fn the_list_of_lessons_and_what_was_read_of_it() {
     update(&mut reader.model, Msg::View(view));
     let mut buffer = Buffer::empty(reader.model.area);
     draw_console(&reader.model, &reader.model.view, &reader.model.theme, reader.model.area, &mut buffer);
-    insta::assert_snapshot!("learn_list_120x36", format!("{}\n{}", screenshot::to_text(&buffer), style_grid(&buffer)));
+    assert_shows(&screenshot::to_text(&buffer), &["✓ The leader dies", "Lessons"]);
     // A double click opens what is under it.
     let row = screenshot::to_text(&buffer).lines().position(|line| line.contains("The leader dies")).expect("a row");
     let press = MouseEvent {

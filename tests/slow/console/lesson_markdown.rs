@@ -49,6 +49,8 @@ fn markdown() -> impl Strategy<Value = String> {
         (prop::collection::vec(inner, 1..4), prop::option::of(prop::sample::select(&CONTAINERS[..]))).prop_map(
             |(blocks, container)| {
                 let (first, rest) = container.unwrap_or_default();
+                // `- ---` is a rule and no item, so the indented blocks after it would be code.
+                let first = if blocks[0].starts_with("---") && first == "- " { "+ " } else { first };
                 format!("{first}{}", blocks.join("\n\n").replace('\n', &format!("\n{rest}")))
             },
         )

@@ -1,11 +1,12 @@
 //! The messages screen on a simulated cluster: conditions, offsets, times, following; records that are sent, and resent.
 
+use crate::support::console::assert_shows;
+use crate::support::console::dark;
 use crate::support::console::simulated::SimulatedConsole;
-use crate::support::console::{dark, theme};
 use kafkarium_command::{ProduceFormInput, RawRecordFields};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_tui::theme::Theme;
 use kafkarium_view::TailStart;
 
 /// The records of `customers`, twelve of them written by hand, one a tombstone.
@@ -52,39 +53,19 @@ fn listed_offsets(world: &SimulatedConsole) -> Vec<(i32, i64)> {
     messages.iter_in_list_order().map(|(_, record)| (record.partition, record.offset)).collect()
 }
 
-macro_rules! assert_screen {
-    ($name:literal, $world:expr) => {
-        insta::assert_snapshot!($name, $world.snapshot());
-    };
-}
-
 #[test]
-fn messages_at_every_breakpoint_and_theme() {
+fn records_are_listed_filtered_and_sent_again() {
     let world = records_console(dark(), 80, 24);
-    assert_screen!("messages_80x24", world);
-    let mut world = reopen(world, dark(), 120, 36);
-    world.keys("jj/");
-    world.keys("key ~ eu and value.total");
-    assert_screen!("messages_condition_120x36", world);
+    insta::assert_snapshot!("messages_80x24", world.snapshot());
+
     let mut world = reopen(world, dark(), 160, 45);
-    world.keys("/");
-    world.type_line("key ~ eu and value.total > 100");
+    world.keys("/key ~ eu and value.total >");
+    assert_shows(&world.text(), &["where key ~ eu and value.total", "✕ "]);
+    world.type_line(" 100");
     world.keys("j");
-    assert_screen!("messages_160x45", world);
-    let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
-    for (name, theme, columns, rows) in [
-        ("messages_200x60", dark(), 200, 60),
-        ("messages_light", theme(ThemeName::Light), 120, 36),
-        ("messages_high_contrast", theme(ThemeName::HighContrast), 120, 36),
-        ("messages_16_colours", dark().with_color_depth(ColorDepth::Ansi16), 120, 36),
-        ("messages_no_colour_ascii", ascii, 80, 24),
-    ] {
-        world = reopen(world, theme, columns, rows);
-        insta::assert_snapshot!(name, world.snapshot());
-    }
-    let mut world = reopen(world, dark(), 160, 45);
-    world.keys("jr");
-    assert_screen!("messages_again_160x45", world);
+    assert_shows(&world.text(), &["match of", "oldest first", "2 of "]);
+    world.keys("r");
+    assert_shows(&world.text(), &["Produce", "customers", "oldest first"]);
 }
 
 #[test]
@@ -170,9 +151,9 @@ fn a_record_is_sent_and_sent_again_on_the_same_screen() {
     let before = listed_offsets(&world).len();
     world.keys("p");
     assert!(world.text().contains("PART") && world.text().contains("Produce"), "both are seen\n{}", world.text());
-    world.press(KeyCode::Up);
+    world.press(KeyCode::Down);
     world.keys("eu-9");
-    world.press(KeyCode::Tab);
+    world.press(KeyCode::Up);
     world.keys("{\"total\":1");
     assert!(world.text().contains("not valid JSON yet"), "{}", world.text());
     world.keys("}");

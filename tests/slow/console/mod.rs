@@ -15,6 +15,7 @@ mod lesson_pictures;
 mod messages;
 mod partition;
 mod presenter;
+mod properties;
 mod saving;
 mod scene;
 mod simulated;

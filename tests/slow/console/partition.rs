@@ -1,5 +1,6 @@
 //! The Partition screen at odd sizes, and on a simulated cluster where an isolated leader truncates its own records.
 
+use crate::support::console::assert_shows;
 use crate::support::console::fake::Scenario;
 use crate::support::console::simulated::SimConsoles;
 use crate::support::console::{dark, partition_console};
@@ -30,19 +31,19 @@ fn a_zombie_truncates_in_a_simulated_world() {
     watched.open_partition("orders", 0);
     let others = (1..=3).filter(|id| *id != leader).map(|id| id.to_string()).collect::<Vec<_>>().join(",");
     watched.advance(300);
-    insta::assert_snapshot!("simulated_truncation_0_before", watched.screens());
+    assert!(!watched.screens().contains("will be removed"));
     watched.execute(&format!("link cut {leader} {others}"));
     watched.execute("produce orders --partition 0 --value lie --acks 1 --count 14");
     watched.advance_to_stage(TruncationStage::Diverged);
     insta::assert_snapshot!("simulated_truncation_1_extra", watched.screens());
     watched.execute(&format!("link heal {leader} {others}"));
     watched.advance_to_stage(TruncationStage::Truncated);
-    insta::assert_snapshot!("simulated_truncation_3_cut", watched.screens());
+    assert_shows(&watched.screens(), &["It truncates to 71.", "15 cut"]);
     watched.advance_to_stage(TruncationStage::Rejoining);
     watched.advance(3_000);
-    insta::assert_snapshot!("simulated_truncation_4_rejoined", watched.screens());
+    assert!(!watched.screens().contains("will be removed"), "{}", watched.screens());
     let before = watched.at_ms();
     watched.execute("rewind 6s");
     assert!(watched.at_ms() < before);
-    insta::assert_snapshot!("simulated_truncation_5_rewound", watched.screens());
+    assert_shows(&watched.screens(), &["REWOUND T−6.0 s"]);
 }

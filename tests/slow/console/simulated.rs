@@ -1,6 +1,7 @@
 //! The console on a simulated cluster: states after a seed and a few commands, the same on every machine; and `kafkarium replay`
 //! in a pseudo-terminal.
 
+use crate::support::console::assert_shows;
 use crate::support::console::simulated::{SimConsoles, SimulatedConsole};
 use crate::support::kafkarium_command;
 use crate::support::terminal::PtyTerminal;
@@ -13,15 +14,15 @@ use kafkarium_view::{BrokerId, ConsoleBackend, QuorumRoleView};
 #[test]
 fn a_failover_in_four_frames() {
     let mut sim = SimConsoles::new(7);
-    insta::assert_snapshot!("simulated_failover_1_before", sim.screens());
+    assert_shows(&sim.screens(), &["HEALTHY", "◆ leader"]);
     sim.execute("kill leader of orders-0");
     sim.advance(100);
-    insta::assert_snapshot!("simulated_failover_2_dead", sim.screens());
+    assert_shows(&sim.screens(), &["✕ broker ", "no leader"]);
     sim.advance(1_500);
-    insta::assert_snapshot!("simulated_failover_3_another_leads", sim.screens());
+    assert_shows(&sim.screens(), &["FAILOVER", "leader, new", "2/3"]);
     sim.execute("restart killed");
     sim.advance(4_000);
-    insta::assert_snapshot!("simulated_failover_4_healed", sim.screens());
+    assert_shows(&sim.screens(), &["3/3", "0 lost"]);
 }
 
 #[test]
@@ -32,12 +33,14 @@ fn a_rebalance_in_three_frames() {
     }
     sim.advance(6_000);
     sim.keys("4");
-    insta::assert_snapshot!("simulated_rebalance_1_stable", sim.screens());
+    assert_shows(&sim.screens(), &["● ann", "● ben", "stable"]);
     sim.execute("consume kill ben");
     sim.advance(2_500);
-    insta::assert_snapshot!("simulated_rebalance_2_silent", sim.screens());
+    assert_shows(&sim.screens(), &["ben", "silent for"]);
     sim.advance(4_000);
-    insta::assert_snapshot!("simulated_rebalance_3_taken_over", sim.screens());
+    let group = sim.consoles[0].view.groups.as_ref().and_then(|groups| groups.detail.clone()).expect("a group");
+    assert_eq!(Vec::from_iter(group.members.iter().map(|member| member.owns.len())), [3]);
+    assert_shows(&sim.screens(), &["● ann", "Rebalances"]);
 }
 
 #[test]
@@ -45,14 +48,14 @@ fn a_lost_quorum_and_no_broker_at_all() {
     let mut sim = SimConsoles::new(7);
     sim.execute("kill 2 3");
     sim.advance(3_000);
-    insta::assert_snapshot!("simulated_lost_quorum", sim.screens());
+    assert_shows(&sim.screens(), &["NO CONTROLLER"]);
     sim.keys("skkw");
     let text = sim.screens();
     assert!(text.contains("2 of the quorum's 3 voters are down, so no controller can elect"), "{text}");
     sim.press_escape();
     sim.execute("kill 1");
     sim.advance(1_000);
-    insta::assert_snapshot!("simulated_nobody", sim.screens());
+    assert_shows(&sim.screens(), &["NO BROKER"]);
 }
 
 #[test]

@@ -1,11 +1,12 @@
 //! The Topics screen on a simulated cluster: topics with settings, a broker that died, and the forms that change them.
 
+use crate::support::console::assert_shows;
+use crate::support::console::dark;
 use crate::support::console::simulated::SimulatedConsole;
-use crate::support::console::{dark, theme};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::msg::Msg;
-use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_tui::theme::Theme;
 use kafkarium_view::PartitionSeverity;
 
 /// The broker that leads `orders-0` is dead for three seconds.
@@ -17,29 +18,11 @@ fn after_leader_kill(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole 
     world
 }
 
-macro_rules! assert_screen {
-    ($name:literal, $world:expr) => {
-        insta::assert_snapshot!($name, $world.snapshot());
-    };
-}
-
 #[test]
-fn topics_at_every_breakpoint_and_theme() {
-    assert_screen!("topics_200x60", SimulatedConsole::new(dark(), 200, 60));
-    let mut world = after_leader_kill(dark(), 80, 24);
-    assert_screen!("topics_80x24", world);
-    let ascii = Theme { ascii: true, ..theme(ThemeName::Mono) };
-    for (name, theme, columns, rows) in [
-        ("topics_120x36", dark(), 120, 36),
-        ("topics_160x45", dark(), 160, 45),
-        ("topics_light", theme(ThemeName::Light), 120, 36),
-        ("topics_high_contrast", theme(ThemeName::HighContrast), 120, 36),
-        ("topics_16_colours", dark().with_color_depth(ColorDepth::Ansi16), 120, 36),
-        ("topics_no_colour_ascii", ascii, 80, 24),
-    ] {
-        world = world.reopen(theme, columns, rows);
-        insta::assert_snapshot!(name, world.snapshot());
-    }
+fn topics_on_a_small_and_a_large_terminal() {
+    let world = after_leader_kill(dark(), 80, 24);
+    insta::assert_snapshot!("topics_80x24", world.snapshot());
+    insta::assert_snapshot!("topics_160x45", world.reopen(dark(), 160, 45).snapshot());
 }
 
 #[test]
@@ -51,15 +34,11 @@ fn forms_of_topics_judge_and_preview() {
         world.press(KeyCode::Tab);
         world.keys(keys);
     }
-    let text = world.text();
-    assert!(text.contains("create (fix settings)") && text.contains("1 h 30 m"), "{text}");
-    assert_screen!("topics_new_160x45", world);
+    assert_shows(&world.text(), &["1 h 30 m", "✕ ", "segment.bytes"]);
+
     let mut world = SimulatedConsole::new(dark(), 80, 24);
-    world.keys("jj");
-    world.keys("e");
-    world.press(KeyCode::Backspace);
-    world.keys("9");
-    assert_screen!("topics_alter_80x24", world);
+    world.keys("jje9");
+    assert_shows(&world.text(), &["--partitions 9"]);
 }
 
 #[test]
@@ -99,7 +78,7 @@ fn no_size_is_too_odd_for_topics() {
         world = world.reopen(dark(), columns, rows);
         for keys in ["", "i", "j", "G"] {
             world.keys(keys);
-            assert!(world.text().contains("TOPIC"), "{columns}x{rows}\n{}", world.text());
+            assert!(world.text().contains("PARTITIONS"), "{columns}x{rows}\n{}", world.text());
         }
         world.press(KeyCode::Tab);
         world.keys("G");

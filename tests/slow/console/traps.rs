@@ -70,13 +70,16 @@ fn a_paused_consumer_stays_listed_and_selected() {
         assert_shows(&console, "Rebalances");
         console.press(KeyCode::Tab);
         console.keys("p");
+        assert_shows(&console, "press p to consume pause ann");
+        console.keys("p");
         console.advance(6_000);
         console.execute(&format!("expect members app = {}", names.len() - 1));
         console.model.toasts.clear();
-        assert_shows(&console, "paused, evicted");
+        assert_shows(&console, "evicted from the group");
         assert_shows(&console, "p resume");
-        let has_row =
-            |name: &&str| console.text().lines().any(|row| row.trim_start_matches([' ', '▍']).starts_with(name));
+        let has_row = |name: &&str| {
+            console.text().lines().any(|row| row.trim_start_matches(|it: char| !it.is_alphabetic()).starts_with(name))
+        };
         assert!(names.iter().all(has_row), "{}", console.text());
         console.keys("p");
         console.advance(5_000);

@@ -95,6 +95,19 @@ impl FakeConsole {
     pub fn text(&self) -> String {
         screenshot::to_text(&self.buffer())
     }
+
+    /// Its text, and the styles of its cells.
+    pub fn snapshot(&self) -> String {
+        format!("{}\n{}", self.text(), style_grid(&self.buffer()))
+    }
+}
+
+/// Asserts that a screen has some texts.
+#[track_caller]
+pub fn assert_shows(screen: &str, texts: &[&str]) {
+    for text in texts {
+        assert!(screen.contains(text), "“{text}” is missing in\n{screen}");
+    }
 }
 
 /// Every cell's style as a grid of letters, with the meaning of each letter. `.` is plain text on the canvas.

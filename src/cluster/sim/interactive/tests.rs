@@ -134,7 +134,8 @@ fn a_command_in_the_past_and_branch_forget_what_came_after() {
 fn a_form_writes_and_a_tail_reads_without_changing_the_world() {
     let mut sim = loaded_sim(6);
     advance(&mut sim, 2);
-    let tail = sim.open_tail("orders", TailStart::Last(3));
+    let request = |topic: &str, from| TopicTailRequest { topic: topic.to_owned(), from, ..TopicTailRequest::default() };
+    let tail = sim.open_tail_reader(&request("orders", TailStart::Last(3)));
     let before = position(&sim);
     let read = sim.poll_tail(tail, 100).records;
     assert!((3..=18).contains(&read.len()), "three of each of six partitions at most: {}", read.len());
@@ -150,6 +151,6 @@ fn a_form_writes_and_a_tail_reads_without_changing_the_world() {
     assert!(execute_line(&mut sim, "rewind 2500ms").is_success());
     assert!(sim.poll_tail(tail, 10_000).records.is_empty(), "nothing is newer than what was read");
     sim.close_tail(tail);
-    let nothing = sim.open_tail("nothing", TailStart::Start);
+    let nothing = sim.open_tail_reader(&request("nothing", TailStart::Start));
     assert_eq!(sim.poll_tail(nothing, 1).problem, "there is no topic nothing");
 }

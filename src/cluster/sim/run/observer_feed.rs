@@ -229,6 +229,7 @@ impl SimObserver {
         self.update_faults(world);
         self.observer.set_links(active_faults::link_reports(&world.links, &BTreeMap::new()));
         self.observer.set_ledger_report(world.ledger_report());
+        self.observer.set_own_clients(world.own_clients());
         self.observer.set_audit_report(world.audited_losses().cloned());
         self.observer.take_deleted_topics();
     }

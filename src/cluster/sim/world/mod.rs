@@ -273,6 +273,11 @@ impl World {
         self.nodes.values_mut().for_each(|node| node.disk.set_dir_count(log_dirs));
     }
 
+    /// The loads and consumers that commands have started, and that still run.
+    pub(crate) fn own_clients(&self) -> Vec<kafkarium_view::OwnClient> {
+        self.clients.values().filter_map(|client| client.as_workload()?.to_own_client()).collect()
+    }
+
     /// What became of the records of all clients; `None` if no client ever wrote.
     pub fn ledger_report(&self) -> Option<LedgerReport> {
         match (self.ledger.is_empty(), self.command_ledger.is_empty()) {

@@ -15,6 +15,7 @@ pub(super) use reader::ClientReader;
 
 use crate::client_errors::ClientErrorLog;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
+use kafkarium_view::OwnClient;
 
 /// The period over which rates are averaged, in milliseconds.
 const RATE_WINDOW_MS: u64 = 1_000;
@@ -25,6 +26,8 @@ pub(crate) struct ObservedClients {
     traffic: ObservedClientTraffic,
     errors: ClientErrorLog,
     is_without_quotas: bool,
+    /// The host's own loads and consumers.
+    own: Vec<OwnClient>,
 }
 
 impl ObservedClients {
@@ -34,7 +37,7 @@ impl ObservedClients {
         errors: ClientErrorLog,
         is_without_quotas: bool,
     ) -> ObservedClients {
-        ObservedClients { traffic, errors, is_without_quotas }
+        ObservedClients { traffic, errors, is_without_quotas, own: Vec::new() }
     }
 
     /// The clients that write and read.
@@ -52,6 +55,14 @@ impl ObservedClients {
 
     pub(crate) fn set_errors(&mut self, errors: ClientErrorLog) {
         self.errors = errors;
+    }
+
+    pub(crate) fn own(&self) -> &[OwnClient] {
+        &self.own
+    }
+
+    pub(crate) fn set_own(&mut self, clients: Vec<OwnClient>) {
+        self.own = clients;
     }
 
     /// Whether an attached cluster has reported that it has no client quota.

@@ -131,8 +131,9 @@ impl<'a> ClientReader<'a> {
         }
         self.fill_share_partitions(&mut view);
 
+        let count = if request.lists_all_transactions { usize::MAX } else { request.row_count };
         let (transactions, transactional_ids) =
-            self.coordinated.transaction_rows(self.liveness, request.row_count, self.time.wall_ms);
+            self.coordinated.transaction_rows(self.liveness, count, self.time.wall_ms);
         GroupsScreenData { transactions, transactional_ids, ..view }
     }
 }

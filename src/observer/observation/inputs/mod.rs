@@ -153,6 +153,11 @@ impl Observer {
         }
     }
 
+    /// Sets the loads and consumers that the host runs.
+    pub fn set_own_clients(&mut self, clients: Vec<kafkarium_view::OwnClient>) {
+        self.clients.set_own(clients);
+    }
+
     /// Sets the losses of all producers, which include those of the ledger.
     pub fn set_audit_report(&mut self, report: Option<LedgerReport>) {
         if report.as_ref() != self.ledger.audit() {

@@ -77,7 +77,7 @@ impl TopicPartitionTotals {
     }
 }
 
-/// The order of the rows: by size if requested, then the worst first, internal topics last, then by name.
+/// The order of the rows: by a number if requested, then the worst first, internal topics last, then by name.
 type TopicRowKey = (u64, PartitionSeverity, bool, Arc<str>);
 
 /// The rows that match a filter, in order.
@@ -102,6 +102,8 @@ impl SortedTopicRows {
             TopicSort::WorstFirst => (0, topic.severity(), is_internal(&name), name),
             TopicSort::Name => (0, PartitionSeverity::Healthy, false, name),
             TopicSort::Size => (u64::MAX - topic.bytes, PartitionSeverity::Healthy, false, name),
+            TopicSort::Partitions => (u64::MAX - u64::from(topic.partitions), PartitionSeverity::Healthy, false, name),
+            TopicSort::Rate => (u64::MAX - topic.records_per_s, PartitionSeverity::Healthy, false, name),
         }
     }
 
@@ -240,12 +242,18 @@ impl ObservedTopics {
         let selected = request.selected.as_ref().filter(|name| self.listing.matches_filter(name));
         let selected =
             selected.and_then(|name| self.known.get(name).map(|topic| rows.rank(&self.listing.sort_key(name, topic))));
-        let selected_index = selected.unwrap_or(0);
+        // It turns a rank into an index, and back.
+        let in_order = |at: usize| if request.is_reversed { rows.len().saturating_sub(at + 1) } else { at };
+        let selected_index = selected.map_or(0, in_order);
 
         let row = |(.., name): &TopicRowKey| self.row(name, request, image, cluster);
-        let detail = rows.iter_from_rank(selected_index).next().and_then(row);
-        let window: Vec<TopicRow> =
-            rows.iter_from_rank(request.first_row).take(request.row_count).filter_map(row).collect();
+        let detail = rows.iter_from_rank(in_order(selected_index)).next().and_then(row);
+        let count = request.row_count.min(rows.len().saturating_sub(request.first_row));
+        let first_rank = in_order(request.first_row).min(in_order(request.first_row + count.saturating_sub(1)));
+        let mut window: Vec<TopicRow> = rows.iter_from_rank(first_rank).take(count).filter_map(row).collect();
+        if request.is_reversed {
+            window.reverse();
+        }
         self.rows_touched += window.len() + 1;
 
         TopicListView {

@@ -91,6 +91,7 @@ fn the_past_can_be_filtered_scrolled_and_queried_beyond_what_was_in_view() {
     assert_eq!((view.rows.total, view.rows.rows[0].high_watermark), (11, Some(100)));
     let topics = TopicsViewRequest {
         sort: TopicSort::default(),
+        is_reversed: false,
         first_row: 0,
         row_count: 5,
         selected: None,
@@ -240,6 +241,7 @@ fn a_file_shows_every_moment_as_the_recording_does() {
     assert_eq!(recorder.len(), recorded.recorder.len());
     let topics = TopicsViewRequest {
         sort: TopicSort::default(),
+        is_reversed: false,
         first_row: 0,
         row_count: 5,
         selected: None,

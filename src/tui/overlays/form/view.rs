@@ -1,164 +1,251 @@
-//! Draws a form: fields with their validation, the equal command, and the planned replicas of new partitions.
+//! Draws a form: its fields with their marks, the help of one, its commands with their effect, and its buttons.
 //!
-//! Invariants: lines that do not fit are left out from the end. The keys are always visible.
-//!
-//! Not here: the validation (`validation`), and the placement, which the cluster plans.
+//! Invariants: the buttons and the field with the focus are always visible, and rows that do not fit are counted. The fields keep
+//! their place while the rows below them change.
 
-use super::{TopicActionForm, TopicFormKind};
+use super::field::FieldValue;
+use super::{Form, FormPart, Validation};
 use crate::glyphs;
-use crate::overlays::draw_dialog_frame;
-use crate::pen::{Pen, styled, width, wrap};
-use crate::theme::ColorRole;
-use kafkarium_view::{ClusterView, PlacementPreview};
+use crate::list::{shorten_names, visible_rows};
+use crate::overlays::palette::effect_lines;
+use crate::overlays::{Button, dialog_rect, draw_buttons, draw_dialog_frame};
+use crate::pen::{Pen, split_to_width, styled, to_single_line, width, wrap};
+use crate::regions::Target;
+use crate::text_input::draw_input;
+use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use crate::widgets::styled_text::StyledLine;
+use kafkarium_base::format::capitalize;
+use kafkarium_view::ClusterView;
 use ratatui::layout::Rect;
+use ratatui::style::Modifier;
+use std::borrow::Cow;
+use tui_input::Input;
 
-/// Cells for a field's label at least.
-const LABEL_CELLS: u16 = 14;
+const FORM_CELLS_MAX: u16 = 100;
+/// The least cells for a label and the blanks after it.
+const LABEL_CELLS_MIN: u16 = 11;
+/// The blank cells between two options or suggestions.
+const OPTION_GAP: u16 = 3;
+/// The most rows of one command.
+const COMMAND_ROWS_MAX: usize = 4;
+/// The rows below the fields that a form is placed for. With more, it grows downwards.
+const USUAL_TEXT_ROWS: u16 = 12;
 
-/// The width of a field beside its label.
-fn field_width(area: Rect, label: u16) -> u16 {
-    (area.width * 2 / 5).max(20).min(area.width.saturating_sub(label))
-}
+impl Form {
+    pub(crate) fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
+        let cells = FORM_CELLS_MAX.min(area.width.saturating_sub(2));
+        let label_cells = self.fields.iter().map(|field| width(field.label) + 2).fold(LABEL_CELLS_MIN, u16::max);
+        let shown = self.shown_fields();
+        let lines = self.text_lines(pen.theme, view, cells.saturating_sub(4), label_cells);
 
-/// The width for the validation message beside a field.
-fn validation_message_width(area: Rect, label: u16) -> u16 {
-    area.width.saturating_sub(label + field_width(area, label) + 1)
-}
+        // The border, the row of the suggestions and that of the buttons take four rows.
+        let placed = dialog_rect(area, cells, self.fields.len() as u16 + USUAL_TEXT_ROWS + 4);
+        let height = u16::try_from(shown.len() + lines.len() + 4).unwrap_or(u16::MAX).min(area.bottom() - placed.y);
+        let inside = draw_dialog_frame(pen, Rect { height, ..placed }, ColorRole::Focus, &self.content.title(self));
+        if inside.height < 2 {
+            return;
+        }
 
-impl TopicActionForm {
-    /// Cells for a label: as many as the longest has, and a blank.
-    fn label_width(&self) -> u16 {
-        self.fields.iter().map(|field| width(field.label) + 1).max().unwrap_or(0).max(LABEL_CELLS)
+        let buttons_y = inside.bottom() - 1;
+        let focus_row = shown.iter().position(|index| *index == self.focus).unwrap_or(0);
+        let visible = visible_rows(0, focus_row, usize::from(inside.height - 1), shown.len());
+        for (index, y) in shown[visible.clone()].iter().zip(inside.y..) {
+            self.draw_field(pen, *index, Rect { y, height: 1, ..inside }, label_cells);
+        }
+
+        let y = inside.y + visible.len() as u16;
+        if y < buttons_y {
+            let x = inside.x + label_cells;
+            self.draw_suggestions(pen, Rect { x, y, width: inside.right().saturating_sub(x), height: 1 });
+        }
+        let text_rows = y + 1..buttons_y;
+        for (line, y) in lines.iter().zip(text_rows.clone()) {
+            pen.draw_styled(inside.x, y, inside.width, line);
+        }
+
+        let verb = capitalize(self.content.verb(self));
+        let role = if self.first_invalid_field().is_some() { ColorRole::Dim } else { ColorRole::Focus };
+        let buttons = [Button { key: glyphs::ENTER, label: &verb, role }, Button::safe("Cancel")];
+        let x = draw_buttons(pen, Rect { y: buttons_y, height: 1, ..inside }, &buttons);
+        if let hidden @ 1.. = shown.len() - visible.len() + lines.len().saturating_sub(text_rows.len()) {
+            pen.draw_text(inside.x, buttons_y, x - inside.x, &format!("… {hidden} more"), pen.theme.fg(ColorRole::Dim));
+        }
     }
 
-    pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
-        let (title, verb) = match (self.kind, &self.current) {
-            (TopicFormKind::Produce, _) => ("Produce".to_owned(), "send"),
-            (TopicFormKind::Consume, _) => ("Consume".to_owned(), "read"),
-            (TopicFormKind::AlterTopic, Some(subject)) => (format!("Alter {}", subject.name), "change"),
-            (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => ("New topic".to_owned(), "create"),
-        };
-        let button = match self.first_invalid_field() {
-            Some(index) => format!("{verb} (fix {})", self.fields[index].label),
-            None if self.current.is_some() && self.command_lines().is_empty() => {
-                format!("{verb} (nothing changed yet)")
-            }
-            None => verb.to_string(),
-        };
-        let keys = [("↵", button.as_str()), ("Tab", "next field"), ("Esc", "close")];
-        let label_width = self.label_width();
-        let wide = 92.min(area.width.saturating_sub(2));
-        let mut kafka_commands = Vec::new();
-        for line in self.equivalent_kafka_commands() {
-            kafka_commands.extend(wrap(&line, wide.saturating_sub(LABEL_CELLS)));
-        }
-        let placement = view
-            .placement
-            .as_ref()
-            .filter(|planned| Some(&planned.request) == self.placement_preview_request().as_ref());
-        let preview =
-            placement.map_or(0, |planned| if planned.rows.is_empty() { 4 } else { planned.rows.len() as u16 + 4 });
-        // On a short terminal the fields fit only without blank rows.
-        let gap = u16::from(area.height >= 30);
-        let rows = self.fields.len() + kafka_commands.len();
-        let height = u16::try_from(rows).unwrap_or(u16::MAX).saturating_add(preview + 5 + 4 * gap);
-        let inside = draw_dialog_frame(pen, area, wide, height, ColorRole::Focus, &title, &keys);
-        let y = self.draw_fields(pen, Rect { y: inside.y + gap, height: inside.height.saturating_sub(gap), ..inside });
-        let mut y = y + gap;
-        let theme = pen.theme;
-        let (help, role) = match self.validate_field(self.focus).glyph_message_color() {
-            // It does not fit beside the field, so it is shown here in full.
-            (glyph, message, role) if pen.text_width(message) + 2 > validation_message_width(inside, label_width) => {
-                (format!("{glyph} {message}"), role)
-            }
+    /// The validation of a field, once the user has edited it or has tried to send the form.
+    fn mark(&self, index: usize) -> Option<Validation> {
+        let field = &self.fields[index];
+        let validation = (field.is_edited || self.is_submit_refused).then(|| self.validate(index))?;
+        let is_trivial = validation == Validation::Valid && !(field.is_text() && field.is_edited);
+        (!is_trivial).then_some(validation)
+    }
+
+    /// The rows below the fields, the most important first.
+    fn text_lines(&self, theme: &Theme, view: &ClusterView, cells: u16, label_cells: u16) -> Vec<StyledLine> {
+        let row = |text: String, role| vec![styled(text, theme.fg(role))];
+        let (help, role) = match self.mark(self.focus) {
+            // There may be no room for it beside the field.
+            Some(mark @ (Validation::Warning(_) | Validation::Invalid(_))) => mark.mark(),
             _ => (self.fields[self.focus].help.to_owned(), ColorRole::Dim),
         };
-        for (row, line) in wrap(&help, inside.width).into_iter().enumerate() {
-            // Further lines of the help replace the blank row below it.
-            y += u16::from(row > 0);
-            if y < inside.bottom() {
-                pen.draw_text(inside.x, y, inside.width, &line, theme.fg(role));
+        let mut lines: Vec<StyledLine> = wrap(&help, cells).into_iter().map(|text| row(text, role)).collect();
+
+        let commands = self.command_lines();
+        let server = view.host.kafka_tool_options();
+        // Kafka's tools cannot connect to a simulated cluster.
+        let has_tools = !server.is_empty() && self.first_invalid_field().is_none();
+        let of_kafka = if has_tools { self.content.kafka_commands(self, &server) } else { Vec::new() };
+        let own = commands.iter().map(|line| (format!(":{}", to_single_line(line)), ColorRole::Text));
+
+        let mut label = "Same as";
+        for (command, role) in own.chain(of_kafka.into_iter().map(|line| (line, ColorRole::Dim))) {
+            let mut parts = split_to_width(&command, cells.saturating_sub(label_cells));
+            if parts.len() > COMMAND_ROWS_MAX {
+                parts.truncate(COMMAND_ROWS_MAX);
+                parts[COMMAND_ROWS_MAX - 1] = "…";
+            }
+            for part in parts {
+                let padded = format!("{:1$}", std::mem::take(&mut label), usize::from(label_cells));
+                lines.push([row(padded, ColorRole::Faint), row(part.to_owned(), role)].concat());
             }
         }
-        y += 1 + gap;
-        for (row, line) in kafka_commands.iter().enumerate() {
-            if y < inside.bottom() {
-                let label = if row == 0 { "Same as       " } else { "              " };
-                let pieces =
-                    [styled(label, theme.fg(ColorRole::Faint)), styled(line.as_str(), theme.fg(ColorRole::Dim))];
-                pen.draw_styled(inside.x, y, inside.width, &pieces);
-            }
-            y += 1;
-        }
-        if let Some(planned) = placement {
-            y += gap;
-            let rest = Rect { y, height: inside.bottom().saturating_sub(y), ..inside };
-            self.draw_replica_placement(pen, view, planned, rest);
-        }
+
+        let forecast = self.forecast.as_ref().filter(|forecast| commands.last() == Some(&forecast.line));
+        lines.extend(forecast.map(|forecast| effect_lines(theme, forecast, cells)).unwrap_or_default());
+        lines.extend(self.content.details(self, view, theme, cells));
+        lines
     }
 
-    /// The fields, one a row. Returns the row after them.
-    fn draw_fields(&self, pen: &mut Pen<'_>, area: Rect) -> u16 {
-        let label_width = self.label_width();
-        let cells = [label_width, field_width(area, label_width)];
-        let mut y = area.y;
-        for (index, entry) in self.fields.iter().enumerate() {
-            if y >= area.bottom() {
-                return y;
-            }
-            entry.draw(pen, Rect { y, height: 1, ..area }, cells, &self.validate_field(index), index == self.focus);
-            y += 1;
-        }
-        y
-    }
-
-    /// A row for each partition, a column for each broker.
-    fn draw_replica_placement(&self, pen: &mut Pen<'_>, view: &ClusterView, placement: &PlacementPreview, area: Rect) {
+    fn draw_field(&self, pen: &mut Pen<'_>, index: usize, row: Rect, label_cells: u16) {
         let theme = pen.theme;
-        if area.height < 2 {
-            return;
-        }
-        let title = [styled("Where the replicas go", theme.bold(ColorRole::Text))];
-        let details =
-            [styled("an example: the controller chooses the first broker at random", theme.fg(ColorRole::Dim))];
-        pen.draw_titled_rule(area.x, area.right(), area.y, &title, &details);
-        if !placement.problem.is_empty() {
-            let text = format!("{} {}", glyphs::DEAD, placement.problem);
-            pen.draw_paragraph(area, area.y + 1, &text, theme.fg(ColorRole::Dead));
-            return;
-        }
-        let available = area.width.saturating_sub(LABEL_CELLS);
-        let step = (available / (view.brokers.len().max(1) as u16)).clamp(4, 10);
-        let at = area.x + LABEL_CELLS;
-        let shown = usize::from(available / step);
-        for (x, card) in (0u16..).map(|index| at + index * step).zip(view.brokers.iter().take(shown)) {
-            let role = if card.state.is_responsive() { ColorRole::Dim } else { ColorRole::Dead };
-            let name = if step >= 10 { format!("broker {}", card.id) } else { card.id.to_string() };
-            pen.draw_text(x, area.y + 1, step - 1, &name, theme.fg(role));
-        }
-        let first = self.current.as_ref().map_or(0, |subject| subject.partitions);
-        let rows = usize::from(area.height - 2);
-        let all = match &self.current {
-            Some(_) => self.new_partition_count().unwrap_or(0).saturating_sub(first),
-            None => self.field_value("partitions").parse().unwrap_or(0),
+        let field = &self.fields[index];
+        let has_focus = index == self.focus;
+        let label = match field.value {
+            FieldValue::More { is_open: true } => format!("{} {}", glyphs::EXPANDED, field.label),
+            FieldValue::More { is_open: false } => format!("{} {}", glyphs::COLLAPSED, field.label),
+            _ => field.label.to_owned(),
         };
-        let fits = if all as usize > rows.min(placement.rows.len()) { rows.saturating_sub(1) } else { rows };
-        let mut y = area.y + 2;
-        for (number, replicas) in (first..).zip(placement.rows.iter().take(fits)) {
-            pen.draw_text(area.x, y, LABEL_CELLS - 1, &format!("partition {number}"), theme.fg(ColorRole::Dim));
-            for (x, card) in (0u16..).map(|index| at + index * step).zip(view.brokers.iter().take(shown)) {
-                let (glyph, role) = match replicas.iter().position(|replica| *replica == card.id) {
-                    Some(0) => (glyphs::LEADER, ColorRole::Lead),
-                    Some(_) => (glyphs::ALIVE, ColorRole::Sync),
-                    None => continue,
-                };
-                pen.draw_text(x + (step - 1) / 2 * u16::from(step >= 10), y, 1, glyph, theme.bold(role));
-            }
-            y += 1;
+        let style = if has_focus { theme.bold(ColorRole::Focus) } else { theme.fg(ColorRole::Dim) };
+        pen.draw_text(row.x, row.y, label_cells, &label, style);
+        if has_focus {
+            pen.draw_text(row.x - 1, row.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
-        let hidden = all as usize - placement.rows.len().min(fits).min(all as usize);
-        if hidden > 0 && y < area.bottom() {
-            pen.draw_text(area.x, y, area.width, &format!("… {hidden} more"), theme.fg(ColorRole::Dim));
+        pen.record(row, || Target::Form(FormPart::Field(index)));
+
+        let area = Rect { x: row.x + label_cells, width: row.width.saturating_sub(label_cells), ..row };
+        let end = match &field.value {
+            FieldValue::Text(input) => self.draw_text_field(pen, index, input, area),
+            FieldValue::Secret(input) => {
+                let masked = Input::new("*".repeat(input.value().chars().count())).with_cursor(input.cursor());
+                self.draw_text_field(pen, index, &masked, area)
+            }
+            FieldValue::Choice(..) if field.is_folded && !has_focus => {
+                pen.draw_text(area.x, area.y, area.width, field.raw_value(), theme.bold(ColorRole::Text))
+            }
+            FieldValue::Choice(options, chosen) => draw_choice(pen, index, (options, *chosen), area, has_focus),
+            FieldValue::More { is_open: true } => area.x,
+            FieldValue::More { is_open: false } => {
+                pen.draw_text(area.x, area.y, area.width, &self.summary_after(index), theme.fg(ColorRole::Dim))
+            }
+        };
+
+        if let Some((text, role)) = self.mark(index).as_ref().map(Validation::mark) {
+            pen.draw_text(end + 1, row.y, row.right().saturating_sub(end + 1), &text, theme.fg(role));
         }
     }
+
+    /// The values of the fields after one, in a line.
+    fn summary_after(&self, index: usize) -> String {
+        let values = self.fields[index + 1..].iter().map(|field| match field.raw_value() {
+            "" => format!("{} {}", field.label, field.placeholder),
+            value => format!("{} {}", field.label, to_single_line(value)),
+        });
+        values.collect::<Vec<_>>().join(" · ")
+    }
+
+    /// Draws a text, in a field that grows with it. Returns the column after the field.
+    fn draw_text_field(&self, pen: &mut Pen<'_>, index: usize, input: &Input, area: Rect) -> u16 {
+        let field = &self.fields[index];
+        let has_focus = index == self.focus;
+        let needed = width(input.value()).max(width(field.placeholder)).saturating_add(2);
+        let cells = needed.max(area.width * 2 / 5).min(area.width.saturating_sub(2));
+        let end = draw_input(pen, area.x, area.y, cells, input, has_focus);
+
+        if input.value().is_empty() {
+            let x = area.x + u16::from(has_focus);
+            pen.draw_text(x, area.y, cells, field.placeholder, pen.theme.fg(ColorRole::Faint));
+        } else if has_focus && field.is_selected {
+            let text = Rect { width: width(input.value()).min(cells), ..area }.intersection(pen.buffer.area);
+            pen.buffer.set_style(text, pen.theme.badge_style(ColorRole::Focus).add_modifier(Modifier::UNDERLINED));
+        }
+        end
+    }
+
+    /// Draws the suggestions from the one after the present value on, as many as fit.
+    fn draw_suggestions(&self, pen: &mut Pen<'_>, row: Rect) {
+        /// The most that are compared to shorten their names, and the cells that count the others.
+        const SHOWN_MAX: usize = 8;
+        const COUNT_CELLS: u16 = 9;
+
+        let mut all = self.suggestions();
+        if let Some(present) = all.iter().position(|one| one == self.fields[self.focus].raw_value()) {
+            all.rotate_left(present + 1);
+            all.pop();
+        }
+
+        let cells = row.width.saturating_sub(COUNT_CELLS);
+        let names = all.iter().take(SHOWN_MAX).map(|name| Cow::from(name.as_str())).collect();
+        let mut x = row.x;
+        let mut hidden = all.len();
+        for (text, suggestion) in shorten_names(names, (cells / 2).saturating_sub(OPTION_GAP)).iter().zip(&all) {
+            let area = Rect { x, width: width(text), ..row };
+            if area.right() > row.x + cells {
+                break;
+            }
+            pen.draw_text(x, row.y, area.width, text, pen.theme.fg(ColorRole::Focus));
+            pen.record(area, || Target::Form(FormPart::Suggestion(suggestion.clone())));
+            x = area.right() + OPTION_GAP;
+            hidden -= 1;
+        }
+
+        if hidden > 0 {
+            let text = format!("{hidden} more");
+            pen.draw_text_right(row.x + cells, row.right(), row.y, &text, pen.theme.fg(ColorRole::Dim));
+        }
+    }
+}
+
+/// Draws all options if they fit, else the chosen one between arrows. Returns the column after them.
+fn draw_choice(
+    pen: &mut Pen<'_>,
+    field: usize,
+    (options, chosen): (&[&str], usize),
+    area: Rect,
+    has_focus: bool,
+) -> u16 {
+    let radio = |(index, option): (usize, &&str)| {
+        (index, format!("({}) {option}", if index == chosen { glyphs::MASKED } else { " " }))
+    };
+    let mut parts: Vec<(usize, String)> = options.iter().enumerate().map(radio).collect();
+    let mut gap = OPTION_GAP;
+    if parts.iter().map(|(_, text)| width(text) + gap).sum::<u16>() > area.width + gap {
+        let count = options.len();
+        let arrow = |step: usize, glyph: &str| ((chosen + step) % count, glyph.to_owned());
+        let position = format!("›  {} of {count}", chosen + 1);
+        parts = vec![arrow(count - 1, "‹"), (chosen, options[chosen].to_owned()), arrow(1, &position)];
+        gap = 1;
+    }
+
+    let mut x = area.x;
+    for (option, text) in parts {
+        let part = Rect { x, width: width(&text).min(area.right().saturating_sub(x)), ..area };
+        if has_focus && option == chosen {
+            pen.set_background(part, ThemeBackgroundRole::Selection);
+        }
+        let style = if option == chosen { pen.theme.bold(ColorRole::Text) } else { pen.theme.fg(ColorRole::Dim) };
+        pen.draw_text(x, area.y, part.width, &text, style);
+        pen.record(part, || Target::Form(FormPart::Option(field, option)));
+        x = part.right() + gap;
+    }
+    x - gap
 }

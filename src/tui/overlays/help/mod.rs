@@ -2,23 +2,27 @@
 //! searches the keys of all screens, Kafka's terms, the lessons and the commands.
 //!
 //! Invariants: nothing is cut at 80 columns or more. A list has as many columns as its longest entry allows. The help
-//! shows how much more there is, and whether a search finds nothing.
+//! shows how much more there is, and whether a search finds nothing. Every letter belongs to the search. A click on a key of the
+//! open screen closes the help and presses it.
 
 pub mod pages;
 mod terms;
 
-use super::{DialogContext, draw_dialog_frame, draw_input, scroll_for_key};
+use super::{
+    DialogContext, FRAME_COLUMNS, FRAME_ROWS, dialog_rect, draw_dialog_frame, draw_scrolled_lines, scroll_for_key,
+};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::key_binding::{HelpSection, KeyBinding};
-use crate::keymap::{KEYMAP, find_binding};
+use crate::keymap::{KEYMAP, find_binding, key_event_for_name};
 use crate::model::Model;
 use crate::msg::DialogResponse;
-use crate::pen::{Pen, StyledText, styled, width, wrap};
+use crate::pen::{KeyLabel, Pen, StyledText, styled, width, wrap};
+use crate::regions::Target;
 use crate::screen::Screen;
 use crate::screens::ScreenSpec;
 use crate::search::{lesson_matches, matches_search};
-use crate::text_input::apply_key;
+use crate::text_input::{apply_key, draw_input, insert_text};
 use crate::theme::{ColorRole, Theme};
 use kafkarium_command::CommandDoc;
 use kafkarium_lessons::{GlossaryTerm, lessons};
@@ -61,7 +65,14 @@ const GLYPH_LEGEND: &[(&str, ColorRole, &str)] = &[
 ];
 
 /// A row of a list: a key or a glyph, and what it means.
-type HelpListRow = ((String, Style), &'static str);
+type HelpListRow = ((&'static str, Style), &'static str);
+
+/// The text of the help.
+struct HelpPage {
+    lines: Vec<Vec<StyledText<'static>>>,
+    /// The entries of the lists, each with the index of its line, its first column, its width and its keys.
+    entries: Vec<(usize, u16, u16, &'static str)>,
+}
 
 impl HelpDialog {
     /// The help of the open screen.
@@ -72,13 +83,24 @@ impl HelpDialog {
         HelpDialog { spec: model.screen_spec(), terms, commands, search: Input::default(), scroll: 0 }
     }
 
+    pub(crate) fn keys(&self) -> Vec<KeyLabel<'static>> {
+        vec![("Esc", if self.search.value().is_empty() { "close" } else { "clear the search" })]
+    }
+
+    pub(crate) fn on_paste(&mut self, text: &str) {
+        insert_text(&mut self.search, text);
+        self.scroll = 0;
+    }
+
     pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogResponse {
-        let (cells, visible_rows) = self.page_size(context.body_area());
-        let lines = self.build_lines(context.theme, context.view, cells).len();
-        if let Some(to) = scroll_for_key(self.scroll, key, lines, visible_rows) {
+        // The search takes one row.
+        let rect = help_rect(context.area);
+        let lines = self.build_page(context.theme, context.view, rect.width.saturating_sub(FRAME_COLUMNS)).lines.len();
+        if let Some(to) = scroll_for_key(self.scroll, key, lines, rect.height.saturating_sub(FRAME_ROWS + 1)) {
             self.scroll = to;
             return DialogResponse::stay_open();
         }
+
         match key.code {
             KeyCode::Esc if !self.search.value().is_empty() => {
                 self.search = Input::default();
@@ -86,7 +108,7 @@ impl HelpDialog {
                 DialogResponse::stay_open()
             }
             KeyCode::Esc | KeyCode::Enter | KeyCode::F(1) => DialogResponse::close(),
-            KeyCode::Char('?' | 'q') if self.search.value().is_empty() => DialogResponse::close(),
+            KeyCode::Char('?') if self.search.value().is_empty() => DialogResponse::close(),
             // `/`, which starts a search elsewhere, has no effect here.
             KeyCode::Char('/') if self.search.value().is_empty() => DialogResponse::stay_open(),
             _ => {
@@ -98,44 +120,32 @@ impl HelpDialog {
         }
     }
 
-    /// The width of the page and its number of visible lines: the border, the keys, a blank row and the search text take the others.
-    fn page_size(&self, area: Rect) -> (u16, usize) {
-        let (cells, rows) = dialog_size(area);
-        let typed = u16::from(!self.search.value().is_empty());
-        (cells.saturating_sub(4), usize::from(rows.saturating_sub(4 + typed)))
-    }
-
     /// Draws the help.
     pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
-        let keys = [("type", "to search"), ("↑ ↓ PgUp PgDn", "scroll"), ("Esc", "close")];
-        let (cells, rows) = dialog_size(area);
-        let title = format!("Keys on {}", self.spec.name);
-        let inside = draw_dialog_frame(pen, area, cells, rows, ColorRole::Focus, &title, &keys);
-        let mut y = inside.y;
-        if !self.search.value().is_empty() {
-            let x = pen.draw_text(inside.x, y, 10, "search ", pen.theme.fg(ColorRole::Dim));
-            draw_input(pen, x, y, 24.min(inside.width), &self.search, true);
-            y += 1;
+        let theme = pen.theme;
+        let inside = draw_dialog_frame(pen, help_rect(area), ColorRole::Focus, &format!("Keys on {}", self.spec.name));
+        let x = pen.draw_text(inside.x, inside.y, inside.width, "search ", theme.fg(ColorRole::Dim));
+        draw_input(pen, x, inside.y, inside.right() - x, &self.search, true);
+        if self.search.value().is_empty() {
+            let hint = "type to search keys, terms, lessons and commands";
+            pen.draw_text(x + 1, inside.y, inside.right().saturating_sub(x + 1), hint, theme.fg(ColorRole::Faint));
         }
-        let lines = self.build_lines(pen.theme, view, inside.width);
-        let visible_rows = self.page_size(area).1.min(lines.len());
-        // The terminal may have become larger since.
-        let first = self.scroll.min(lines.len() - visible_rows);
-        for (y, line) in (y..).zip(&lines[first..first + visible_rows]) {
-            pen.draw_styled(inside.x, y, inside.width, line);
+
+        let page = self.build_page(theme, view, inside.width);
+        let text = Rect { y: inside.y + 1, height: inside.height.saturating_sub(1), ..inside };
+        let visible = draw_scrolled_lines(pen, text, &page.lines, self.scroll);
+        for (line, column, cells, keys) in page.entries.into_iter().filter(|(line, ..)| visible.contains(line)) {
+            let y = text.y + (line - visible.start) as u16;
+            if let Some(name) = keys.split(' ').next().filter(|name| key_event_for_name(name).is_some()) {
+                pen.record(Rect { x: text.x + column, y, width: cells, height: 1 }, || Target::ScreenKey(name));
+            }
         }
-        pen.draw_hidden_row_count(
-            inside.x,
-            inside.bottom().saturating_sub(1),
-            inside.width,
-            lines.len() - visible_rows - first,
-        );
     }
 
     /// All lines, at most `cells` wide.
-    fn build_lines(&self, theme: &Theme, view: &ClusterView, cells: u16) -> Vec<Vec<StyledText<'static>>> {
+    fn build_page(&self, theme: &Theme, view: &ClusterView, cells: u16) -> HelpPage {
         let typed = self.search.value().trim();
-        let key = |shown: &str| (shown.to_owned(), theme.bold(ColorRole::Focus));
+        let key = |shown: &'static str| (shown, theme.bold(ColorRole::Focus));
         let is_found = |shown: &str, help: &str| matches_search(typed, &[shown, help]);
         let of_sheet = |sheet: &ScreenSpec| -> Vec<HelpListRow> {
             let matching = sheet
@@ -156,7 +166,7 @@ impl HelpDialog {
             rows.map(|row| (key(row.keys), row.help)).collect()
         };
         let mut lines = Vec::new();
-        push_list(&mut lines, theme, self.spec.name, &of_sheet(self.spec), cells);
+        let mut entries = push_list(&mut lines, theme, self.spec.name, &of_sheet(self.spec), cells);
         let (title, terms) = match typed {
             "" => ("Terms on this page", self.terms.clone()),
             typed => ("Terms", terms::search(typed)),
@@ -184,27 +194,25 @@ impl HelpDialog {
                 lines.extend(rows.map(|text| vec![styled(text, theme.fg(ColorRole::Text))]));
                 lines.push(Vec::new());
             }
-            let sign =
-                |&(glyph, role, word): &(&str, ColorRole, &'static str)| ((glyph.to_owned(), theme.fg(role)), word);
+            let sign = |&(glyph, role, word): &(&'static str, ColorRole, &'static str)| ((glyph, theme.fg(role)), word);
             push_list(&mut lines, theme, "What you see", &GLYPH_LEGEND.iter().map(sign).collect::<Vec<_>>(), cells);
         } else {
             for sheet in pages::ALL.into_iter().filter(|sheet| sheet.name != self.spec.name) {
                 push_list(&mut lines, theme, sheet.name, &of_sheet(sheet), cells);
             }
         }
-        push_list(&mut lines, theme, "Everywhere", &of_group(HelpSection::Everywhere), cells);
-        push_list(&mut lines, theme, "Time", &of_group(HelpSection::Time), cells);
+        entries.extend(push_list(&mut lines, theme, "Everywhere", &of_group(HelpSection::Everywhere), cells));
+        entries.extend(push_list(&mut lines, theme, "Time", &of_group(HelpSection::Time), cells));
         if lines.is_empty() {
             let text = format!("Nothing here is about “{typed}”: no key, no term, no lesson and no command.");
             lines.extend(wrap(&text, cells).into_iter().map(|row| vec![styled(row, theme.fg(ColorRole::Text))]));
         }
-        lines
+        HelpPage { lines, entries }
     }
 }
 
-/// The width and height of the dialog.
-fn dialog_size(area: Rect) -> (u16, u16) {
-    (136.min(area.width.saturating_sub(2)), 38.min(area.height))
+fn help_rect(area: Rect) -> Rect {
+    dialog_rect(area, 136.min(area.width.saturating_sub(2)), area.height)
 }
 
 /// Names with explanations, under a heading; nothing if there are none.
@@ -242,16 +250,18 @@ fn push_heading(lines: &mut Vec<Vec<StyledText<'static>>>, theme: &Theme, title:
     lines.push(vec![title, styled("─".repeat(rule), theme.fg(ColorRole::Line))]);
 }
 
-/// A list under its heading, in as many columns as its longest entry leaves room for, read downwards.
+/// A list under its heading, in as many columns as its longest entry leaves room for, read downwards. Returns the place of
+/// each entry, as in [`HelpPage::entries`].
 fn push_list(
     lines: &mut Vec<Vec<StyledText<'static>>>,
     theme: &Theme,
     title: &str,
     entries: &[HelpListRow],
     cells: u16,
-) {
+) -> Vec<(usize, u16, u16, &'static str)> {
+    let mut places = Vec::new();
     if entries.is_empty() {
-        return;
+        return places;
     }
     push_heading(lines, theme, title, cells);
     let key_cells = entries.iter().map(|((key, _), _)| width(key)).max().unwrap_or(0) + 2;
@@ -262,13 +272,15 @@ fn push_list(
         |text: &str, cells: u16| format!("{text}{}", " ".repeat(usize::from(cells.saturating_sub(width(text)))));
     for row in 0..rows {
         let mut line = Vec::new();
-        for ((key, style), help) in entries.iter().skip(row).step_by(rows) {
+        for (column, ((key, style), help)) in (0..).zip(entries.iter().skip(row).step_by(rows)) {
+            places.push((lines.len(), column * each, key_cells + width(help), *key));
             line.push(styled(padded(key, key_cells), *style));
             line.push(styled(padded(help, each - key_cells), theme.fg(ColorRole::Text)));
         }
         lines.push(line);
     }
     lines.push(Vec::new());
+    places
 }
 
 #[cfg(test)]
@@ -288,7 +300,7 @@ mod tests {
             search: Input::from("WATER"),
             scroll: 0,
         };
-        let lines = help.build_lines(&theme, &ClusterView::default(), 74);
+        let lines = help.build_page(&theme, &ClusterView::default(), 74).lines;
         let text: Vec<String> = lines.iter().map(|line| line.iter().map(|(text, _)| &text[..]).collect()).collect();
         let found = text.iter().position(|line| line.starts_with("high watermark: A mark in the log")).expect("a term");
         assert!(text[found..].join(" ").contains("Lesson: Follow one record"), "{text:?}");
@@ -313,7 +325,7 @@ mod tests {
             let help = HelpDialog { spec, terms, commands: [].into(), search: Input::default(), scroll: 0 };
             // Inside a dialog on 80, 120 and 160 columns.
             for cells in [74, 114, 132] {
-                for line in help.build_lines(&theme, &view, cells) {
+                for line in help.build_page(&theme, &view, cells).lines {
                     let text: String = line.iter().map(|(text, _)| &text[..]).collect();
                     assert!(width(text.trim_end()) <= cells, "{} at {cells}: {text}", spec.name);
                 }

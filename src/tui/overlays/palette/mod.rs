@@ -17,14 +17,17 @@ mod matching;
 mod synonyms;
 
 use self::matching::{CommandPaletteMatch, PaletteAction, PaletteMatchRank};
-use super::{draw_dialog_frame, draw_input, masking, move_selection_for_key};
+use super::{Dialog, dialog_rect, draw_dialog_frame, masking};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
-use crate::list::{ListState, visible_range};
+use crate::list::{Cell, Column, List, ListCursor, ListFocus, ListSpec, SelectionMove};
+use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
-use crate::pen::{Pen, StyledText, styled, truncate_at_word_boundary, wrap};
-use crate::text_input::{apply_key, insert_text};
-use crate::theme::{ColorRole, ThemeBackgroundRole};
-use crate::{commands, glyphs, numbers};
+use crate::pen::{KeyLabel, Pen, StyledText, styled, wrap};
+use crate::text_input::{apply_key, draw_input, insert_text};
+use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use crate::widgets::panel::Panel;
+use crate::widgets::styled_text::StyledLine;
+use crate::{commands, glyphs};
 use kafkarium_command::{CommandDoc, CommandParseError, LineCompletion, parse_line};
 use kafkarium_view::CommandEffectSeverity;
 use ratatui::layout::Rect;
@@ -40,7 +43,7 @@ pub struct CommandPalette {
     commands: Arc<[CommandDoc]>,
     recent: Vec<String>,
     matches: Vec<CommandPaletteMatch>,
-    list: ListState<()>,
+    list: ListCursor,
     /// The user has selected the highlighted entry; it is not just the first.
     is_chosen: bool,
     /// Why the line is not a complete command; `None`: it is one.
@@ -49,6 +52,24 @@ pub struct CommandPalette {
     forecast: Option<CommandEffectPreview>,
     history_index: Option<usize>,
     error: Option<String>,
+}
+
+static LIST: ListSpec = ListSpec {
+    cursor: |model| Some(&mut open_palette(model)?.list),
+    select: |model, index| {
+        if let Some(palette) = open_palette(model) {
+            palette.list.index = index;
+            palette.is_chosen = true;
+        }
+        Vec::new()
+    },
+};
+
+fn open_palette(model: &mut Model) -> Option<&mut CommandPalette> {
+    match model.overlays.last_mut() {
+        Some(Dialog::Palette(palette)) => Some(palette),
+        _ => None,
+    }
 }
 
 impl CommandPalette {
@@ -60,7 +81,7 @@ impl CommandPalette {
             commands,
             recent: history.iter().rev().take(20).cloned().collect(),
             matches: Vec::new(),
-            list: ListState::default(),
+            list: ListCursor::default(),
             is_chosen: false,
             parse_error: find_syntax_error(line),
             completion: LineCompletion::default(),
@@ -144,7 +165,7 @@ impl CommandPalette {
         self.forecast = None;
         self.completion = commands::complete_arguments(self.line().trim_start()).unwrap_or_default();
         self.parse_error = find_syntax_error(self.line());
-        self.list.index = 0;
+        self.list = ListCursor::default();
         self.is_chosen = false;
         self.update_matches();
         DialogResponse { close: false, cmds: self.request_completion_and_preview() }
@@ -159,6 +180,35 @@ impl CommandPalette {
         }
     }
 
+    pub(crate) fn keys(&self) -> Vec<KeyLabel<'static>> {
+        let mut keys = Vec::new();
+        if self.parse_error.is_none() && !self.is_chosen {
+            keys.push((glyphs::ENTER, "run"));
+        }
+        if self
+            .matches
+            .get(self.list.index)
+            .is_some_and(|found| found.target != PaletteAction::Line(self.line().into()))
+        {
+            keys.push(("Tab", "complete"));
+        }
+        if self.matches.len() > 1 && self.history_index.is_none() {
+            keys.push(("↓ ↑", "choose"));
+        }
+        keys.push(("Esc", "close"));
+        keys
+    }
+
+    /// The move of a key among the matches. The arrows also go through the history.
+    pub(crate) fn list_move(&self, key: &KeyEvent) -> Option<SelectionMove> {
+        let is_at_top = self.line().is_empty() && self.list.index == 0;
+        match key.code {
+            KeyCode::Up | KeyCode::Down if self.history_index.is_some() => None,
+            KeyCode::Up if is_at_top => None,
+            code => SelectionMove::from_dialog_key(code),
+        }
+    }
+
     pub(crate) fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let control = key.modifiers.contains(KeyModifiers::CONTROL);
         match key.code {
@@ -168,14 +218,9 @@ impl CommandPalette {
             KeyCode::Char('n') if control => self.history_next(),
             KeyCode::Tab => self.accept_match(),
             KeyCode::Enter => self.on_enter(),
-            KeyCode::Up if self.line().is_empty() && self.list.index == 0 => self.history_previous(),
-            KeyCode::Up if self.history_index.is_some() => self.history_previous(),
-            KeyCode::Down if self.history_index.is_some() => self.history_next(),
+            KeyCode::Up => self.history_previous(),
+            KeyCode::Down => self.history_next(),
             KeyCode::Backspace if self.line().is_empty() => DialogResponse::close(),
-            _ if move_selection_for_key(&mut self.list, self.matches.len(), key) => {
-                self.is_chosen = true;
-                DialogResponse::stay_open()
-            }
             _ => {
                 self.history_index = None;
                 if apply_key(&mut self.input, key) { self.on_line_changed() } else { DialogResponse::stay_open() }
@@ -269,11 +314,8 @@ impl CommandPalette {
 
     /// Draws the palette.
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
-        let enter = if self.parse_error.is_none() && !self.is_chosen { "run" } else { "complete" };
-        let keys = [("↵", enter), ("Tab", "complete"), ("↑ ↓", "choose"), ("Esc", "close")];
-        let width = 115.min(area.width.saturating_sub(2));
-        let height = 26.min(area.height.saturating_sub(1));
-        let inside = draw_dialog_frame(pen, area, width, height, ColorRole::Focus, "Command", &keys);
+        let rect = dialog_rect(area, 140.min(area.width.saturating_sub(2)), 26);
+        let inside = draw_dialog_frame(pen, rect, ColorRole::Focus, "Command");
         if inside.height < 3 {
             return;
         }
@@ -283,15 +325,12 @@ impl CommandPalette {
         let masked_line = Input::new(self.masked_line.clone()).with_cursor(self.input.cursor());
         let at = draw_input(pen, x, inside.y, inside.width.saturating_sub(1), &masked_line, true);
         self.draw_inline_suggestion(pen, x, at, inside.y);
-        let body = Rect { y: inside.y + 2, height: inside.height.saturating_sub(3), ..inside };
+        let body = Rect { y: inside.y + 1, height: inside.height - 1, ..inside };
         let two = inside.width >= 80;
         let list_cells = if two { inside.width * 48 / 100 } else { inside.width };
         let list_rows = if two { body.height } else { body.height / 2 };
-        self.draw_list(pen, Rect { width: list_cells, height: list_rows, ..body });
+        self.draw_list(pen, Rect { x: body.x - 1, width: list_cells + 2, height: list_rows, ..body });
         let doc = if two {
-            for y in body.y..body.bottom() {
-                pen.draw_text(body.x + list_cells + 1, y, 1, "│", theme.fg(ColorRole::Line));
-            }
             Rect { x: body.x + list_cells + 3, width: body.width.saturating_sub(list_cells + 3), ..body }
         } else {
             Rect { y: body.y + list_rows, height: body.height - list_rows, ..body }
@@ -313,57 +352,28 @@ impl CommandPalette {
     }
 
     fn draw_list(&self, pen: &mut Pen<'_>, area: Rect) {
-        let theme = pen.theme;
-        let faint = theme.fg(ColorRole::Faint);
-        let title = match self.is_typing_args() {
-            true if !self.completion.argument.is_empty() => self.completion.argument.clone(),
-            true => "VALUES".into(),
-            false => "MATCHES".into(),
+        let (title, empty) = match self.completion.argument.as_str() {
+            _ if !self.is_typing_args() => ("Commands", "no such command"),
+            "" => ("Values", "type a value"),
+            argument => (argument, "type a value"),
         };
-        pen.draw_text(area.x, area.y, area.width, &title, faint);
-        if !self.is_typing_args() {
-            let total = numbers::format_count(self.commands.len() as u64);
-            pen.draw_text_right(area.x, area.right(), area.y, &format!("{} of {total}", self.matches.len()), faint);
-        }
-        let rows = usize::from(area.height.saturating_sub(1));
-        let shown = visible_range(0, self.list.index, rows, self.matches.len());
-        pen.draw_hidden_row_count(area.x + 1, area.bottom().saturating_sub(1), area.width, shown.below);
-        // As wide as the longest entry: the help gets the rest.
-        let longest = self.matches.iter().map(|found| crate::pen::width(&found.text)).max().unwrap_or(0);
-        let text_cells = (longest + 1).clamp(14, (area.width * 2 / 3).max(14)).min(area.width);
-        for (y, (index, found)) in
-            (area.y + 1..).zip(self.matches.iter().enumerate().skip(shown.first).take(shown.count))
-        {
-            if index == self.list.index {
-                pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
-            }
-            let mut x = area.x + 1;
-            for (letter, character) in (0_u32..).zip(found.text.chars()) {
-                let style = if found.highlights.contains(&letter) {
-                    theme.bold(ColorRole::Focus)
-                } else {
-                    theme.fg(ColorRole::Text)
-                };
-                let mut bytes = [0; 4];
-                x = pen.draw_text(
-                    x,
-                    y,
-                    (area.x + text_cells).saturating_sub(x),
-                    character.encode_utf8(&mut bytes),
-                    style,
-                );
-            }
-            let key_cells = crate::pen::width(found.key) + 1;
-            let note = area.x + text_cells + 1;
-            let style = theme.fg(if found.refused { ColorRole::Dead } else { ColorRole::Dim });
-            let available = area.right().saturating_sub(note + key_cells);
-            pen.draw_text(note, y, available, &truncate_at_word_boundary(&found.note, available), style);
-            pen.draw_text_right(note, area.right(), y, found.key, theme.bold(ColorRole::Focus));
-        }
-        if self.matches.is_empty() && area.height > 1 {
-            let text = if self.is_typing_args() { "type a value" } else { "no such command" };
-            pen.draw_text(area.x + 1, area.y + 1, area.width, text, theme.fg(ColorRole::Dim));
-        }
+        let key = |found: &&CommandPaletteMatch| Cell::new(found.key, ColorRole::Focus).bold_if(true);
+        let columns = vec![
+            Column::name("", |found: &&CommandPaletteMatch| {
+                Cell::new(found.text.as_str(), ColorRole::Text).with_highlights(&found.highlights)
+            }),
+            Column::word("", key).at_least(1),
+            Column::text("", 1, |found: &&CommandPaletteMatch| {
+                Cell::new(found.note.as_str(), if found.refused { ColorRole::Dead } else { ColorRole::Dim })
+            })
+            .preferring(1),
+        ];
+
+        let list = List::new(columns, &self.matches).with_cursor(&self.list, self.list.index);
+        list.titled(Panel::new(title))
+            .if_empty(empty, ColorRole::Dim)
+            .interactive(&LIST, ListFocus::Focused)
+            .draw(pen, area);
     }
 
     fn draw_command_help(&self, pen: &mut Pen<'_>, area: Rect) {
@@ -399,24 +409,15 @@ impl CommandPalette {
             }
         }
         if let Some(forecast) = &self.forecast {
-            if let Some(consequence) = &forecast.effect {
+            if forecast.effect.is_some() {
                 line(pen, &[]);
-                let (role, glyph) = severity_color_and_glyph(consequence.severity);
-                for (row, text) in wrap(&consequence.text, area.width.saturating_sub(2)).into_iter().enumerate() {
-                    let mark = if row == 0 { glyph } else { " " };
-                    line(pen, &[styled(format!("{mark} {text}"), theme.fg(role))]);
-                }
+            }
+            for effect in effect_lines(theme, forecast, area.width) {
+                line(pen, &effect);
             }
             if let Some(undo) = &forecast.undo {
                 line(pen, &[]);
-                line(
-                    pen,
-                    &[
-                        label("UNDO"),
-                        styled(undo.as_str(), theme.fg(ColorRole::Text)),
-                        styled("  u", theme.bold(ColorRole::Focus)),
-                    ],
-                );
+                line(pen, &[label("UNDO"), styled(undo.as_str(), theme.fg(ColorRole::Text))]);
             }
         }
         if !doc.see_also.is_empty() {
@@ -426,6 +427,14 @@ impl CommandPalette {
             line(pen, &[label("EXAMPLE"), styled(doc.example.as_str(), theme.fg(ColorRole::Text))]);
         }
     }
+}
+
+/// The effect of a line with its symbol, in rows of at most `cells` cells.
+pub(crate) fn effect_lines(theme: &Theme, forecast: &CommandEffectPreview, cells: u16) -> Vec<StyledLine> {
+    let Some(effect) = &forecast.effect else { return Vec::new() };
+    let (role, mut glyph) = severity_color_and_glyph(effect.severity);
+    let rows = wrap(&effect.text, cells.saturating_sub(2)).into_iter();
+    rows.map(|text| vec![styled(format!("{} {text}", std::mem::replace(&mut glyph, " ")), theme.fg(role))]).collect()
 }
 
 /// The role and symbol of an effect.

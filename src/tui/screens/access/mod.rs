@@ -22,11 +22,6 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Least,
     on_cluster_change: |model| model.access = AccessScreen::default(),
-    on_key: update::on_filter_key,
-    on_paste: |model, text| model.access.filter.on_filter_paste(text),
-    filter_prompt: view::filter_prompt,
-    on_move: update::on_navigation_key,
-    on_click: update::on_click,
     draw: view::draw,
     ..super::DEFAULTS
 };

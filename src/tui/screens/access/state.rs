@@ -2,7 +2,6 @@
 
 use crate::list::ListState;
 use crate::numbers::{format_bytes, format_count};
-use crate::search::matches_search;
 use kafkarium_base::acl::ResourceType;
 use kafkarium_command::access::{
     AclChangeArgs, AclJson, QuotaJson, QuotaTarget, ScramCredentialJson, resource_type_name,
@@ -39,9 +38,9 @@ impl AccessPane {
 /// One row of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccessTableRow {
-    /// The text of each column.
+    /// The text of each column. Together they identify the row.
     pub cells: Vec<String>,
-    /// The command that deletes it, which also identifies it.
+    /// The command that deletes it.
     pub remove_command: String,
     /// It denies something.
     pub denies: bool,
@@ -55,16 +54,14 @@ pub struct AccessScreenTableState {
     /// The rows, or why there are none; `None`: the cluster has not responded yet.
     pub response: Option<Result<Vec<AccessTableRow>, String>>,
     /// The selection.
-    pub list: ListState<String>,
+    pub list: ListState<Vec<String>>,
 }
 
-/// The state of the Access screen: the lists of ACLs, users and quotas, their filter, and the pending request.
+/// The state of the Access screen: the lists of ACLs, users and quotas, and the pending request.
 #[derive(Debug, Clone, Default)]
 pub struct AccessScreen {
     /// The list that gets the keys.
     pub pane: AccessPane,
-    /// The filter for the rows of all lists.
-    pub filter: ListState<()>,
     /// The lists, in the order of [`AccessPane::ALL`].
     pub tables: [AccessScreenTableState; 3],
     /// The request without a response, and its start, in real time.
@@ -73,28 +70,10 @@ pub struct AccessScreen {
     pub(super) due_ms: u64,
 }
 
-impl AccessScreenTableState {
-    /// The rows that match the filter.
-    pub(crate) fn filtered_rows(&self, filter: &str) -> Vec<&AccessTableRow> {
-        let rows = self.response.iter().flatten().flatten();
-        let is_match =
-            |row: &&AccessTableRow| matches_search(filter, &row.cells.iter().map(String::as_str).collect::<Vec<_>>());
-        rows.filter(is_match).collect()
-    }
-}
-
 impl AccessScreen {
     /// The list of a pane.
     pub fn table(&self, pane: AccessPane) -> &AccessScreenTableState {
         &self.tables[pane as usize]
-    }
-
-    /// The selected row of the list that gets the keys.
-    pub(crate) fn selected_row(&self) -> Option<&AccessTableRow> {
-        let table = self.table(self.pane);
-        let rows = table.filtered_rows(self.filter.active_filter());
-        let index = table.list.selected_index_in(rows.iter().map(|row| &row.remove_command));
-        rows.get(index).copied()
     }
 
     /// Takes a response.

@@ -3,18 +3,15 @@
 //! Invariants: one request at a time, and none while no broker responds or the login is refused, because clusters can
 //! lock accounts. A change is a line of the command language, or a password.
 
-use super::view::{pane_and_row_at, visible_row_count};
+use super::state::AccessTableRow;
+use super::view::access_list;
 use super::{AccessPane, AccessScreen};
-use crate::input::KeyEvent;
-use crate::layout::ScreenLayout;
-use crate::list::SelectionMove;
+use crate::list::{ListCursor, ListSpec};
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::fault_form::{CommandForm, CommandFormKind};
+use crate::overlays::forms::access::{AccessForm, access_form};
 use crate::screen::Screen;
-use crate::screens::MouseClick;
-use crate::update::actions::dismiss_notices;
-use crate::update::changes;
+use crate::update::actions::{self, dismiss_notices};
 use kafkarium_command::{Command, Reply, parse_line};
 
 /// The interval between requests of the lists, in milliseconds.
@@ -23,6 +20,29 @@ const REFRESH_INTERVAL_MS: u64 = 15_000;
 const AFTER_CHANGE_MS: u64 = 400;
 /// The timeout of a request, in milliseconds.
 const REQUEST_TIMEOUT_MS: u64 = 60_000;
+
+/// The lists, in the order of [`AccessPane::ALL`].
+pub(super) static LISTS: [ListSpec; 3] = [
+    ListSpec { cursor: cursor::<0>, select: select::<0> },
+    ListSpec { cursor: cursor::<1>, select: select::<1> },
+    ListSpec { cursor: cursor::<2>, select: select::<2> },
+];
+
+fn cursor<const PANE: usize>(model: &mut Model) -> Option<&mut ListCursor> {
+    Some(&mut model.access.tables[PANE].list)
+}
+
+fn select<const PANE: usize>(model: &mut Model, index: usize) -> Vec<Cmd> {
+    model.access.pane = AccessPane::ALL[PANE];
+    let keys = access_list(model, model.access.pane).keys(|row| row.cells.clone());
+    model.access.tables[PANE].list.select_among(keys, index);
+    Vec::new()
+}
+
+/// The selected row of the list that gets the keys.
+pub(super) fn selected_row(model: &Model) -> Option<&AccessTableRow> {
+    access_list(model, model.access.pane).selected_row().copied()
+}
 
 /// Requests the first list, if it is time.
 pub(crate) fn request_lists_if_due(model: &mut Model) -> Vec<Cmd> {
@@ -80,74 +100,36 @@ pub(super) fn cycle_focus(model: &mut Model, is_next: bool) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// A key of movement.
-pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let page_rows = model.layout().map_or(10, |frame| visible_row_count(model, frame, model.access.pane)).max(1);
-    let access = &mut model.access;
-    let filter = access.filter.active_filter().to_owned();
-    let table = &mut access.tables[access.pane as usize];
-    let names: Vec<String> = table.filtered_rows(&filter).iter().map(|row| row.remove_command.clone()).collect();
-    if !matches!(to, SelectionMove::Left | SelectionMove::Right) {
-        let total = names.len();
-        table.list.move_selection_in(to, names, page_rows);
-        table.list.scroll_to_selection(total, page_rows, |_| true);
-    }
-    Vec::new()
-}
-
-/// A click selects.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    let (pane, index) = pane_and_row_at(model, frame, click.at)?;
-    model.access.pane = pane;
-    let name =
-        model.access.table(pane).filtered_rows(model.access.filter.active_filter()).get(index)?.remove_command.clone();
-    model.access.tables[pane as usize].list.select_index(index, Some(name));
-    Some(Vec::new())
-}
-
-pub(super) fn on_filter_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
-    model.access.filter.on_filter_key(key).then(Vec::new)
-}
-
-pub(super) fn start_filter_input(model: &mut Model) -> Vec<Cmd> {
-    model.access.filter.start_filter_input();
-    Vec::new()
-}
-
 /// One step up: removes the filter, then opens the Cluster screen.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss_notices(model) {
-    } else if model.access.filter.filter.is_empty() {
+    if !dismiss_notices(model) && !model.access.tables[model.access.pane as usize].list.clear_filter() {
         model.screen = Screen::Cluster;
-    } else {
-        model.access.filter.filter.clear();
     }
     Vec::new()
 }
 
-fn open_form(model: &mut Model, subject: CommandFormKind) -> Vec<Cmd> {
-    let acl = model.access.selected_row().and_then(|row| row.acl.as_ref()?.to_acl());
-    let form = CommandForm::for_access_control(subject, acl.as_ref(), &model.view);
-    changes::open_command_form(model, form)
+fn open_form(model: &mut Model, subject: AccessForm) -> Vec<Cmd> {
+    let acl = selected_row(model).and_then(|row| row.acl.as_ref()?.to_acl());
+    actions::open_form(model, access_form(subject, acl.as_ref()))
 }
 
 /// Opens the form that checks a right, filled with the selected ACL.
 pub(super) fn open_explain_acl_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, CommandFormKind::Explain)
+    open_form(model, AccessForm::Explain)
 }
 
 /// Opens the form for another row of the list.
 pub(super) fn open_add_form(model: &mut Model) -> Vec<Cmd> {
     let subject = match model.access.pane {
-        AccessPane::Acls => CommandFormKind::Acl,
-        AccessPane::Users => CommandFormKind::Password,
-        AccessPane::Quotas => CommandFormKind::Quota,
+        AccessPane::Acls => AccessForm::Acl,
+        AccessPane::Users => AccessForm::Password,
+        AccessPane::Quotas => AccessForm::Quota,
     };
     open_form(model, subject)
 }
 
 /// Removes the selected row, after a confirmation.
 pub(super) fn remove_selected(model: &mut Model) -> Vec<Cmd> {
-    let removal = model.access.selected_row().map(|row| row.remove_command.clone()).filter(|line| !line.is_empty());
+    let removal = selected_row(model).map(|row| row.remove_command.clone()).filter(|line| !line.is_empty());
     removal.map(Cmd::Run).into_iter().collect()
 }

@@ -6,10 +6,12 @@
 //! Invariants: a wider terminal never shows less. Errors take no row from partitions or groups, so no row moves when they appear.
 
 use crate::layout::ScreenLayout;
-use crate::list::{VisibleListRange, visible_range};
+use crate::list::visible_rows;
 use crate::model::Model;
+use crate::pen::width;
 use kafkarium_view::{BrokerCard, BrokerId, BrokerState, ClusterView, PartitionRow};
 use ratatui::layout::Rect;
+use std::ops::Range;
 
 /// The cells before a partition's name.
 pub(super) const NAME_INDENT: u16 = 4;
@@ -38,19 +40,42 @@ enum Column {
     Offsets,
 }
 
-/// The order in which columns get spare cells, each with the most that it grows in this turn.
-const WIDENING_ORDER: [(Column, u16); 10] = [
-    (Column::Brokers, 7),
-    (Column::Name, 4),
-    (Column::Rate, RATE_CELLS),
-    (Column::Name, 5),
-    (Column::Brokers, 9),
-    (Column::Name, 5),
-    (Column::Offsets, OFFSETS_CELLS),
-    (Column::Brokers, 4),
-    (Column::Name, 16),
-    (Column::Brokers, 12),
-];
+/// The least widths of a broker's column with a symbol, with words, and with a card.
+const SYMBOL_CELLS: u16 = 4;
+const WORD_CELLS: u16 = 12;
+const CARD_CELLS: u16 = 16;
+/// Brokers lose their columns before a name gets narrower than this.
+const NAME_CELLS_MIN: u16 = 24;
+
+/// The order in which columns get spare cells, each with the width that it reaches in this turn.
+fn widening_order(widest_name: u16) -> [(Column, u16); 13] {
+    [
+        // This is enough for most names once their common prefix is folded.
+        (Column::Name, widest_name.min(44)),
+        (Column::Brokers, WORD_CELLS),
+        (Column::Name, widest_name.min(72)),
+        (Column::Brokers, 19),
+        (Column::Name, 14),
+        (Column::Rate, RATE_CELLS),
+        (Column::Name, 19),
+        (Column::Brokers, 28),
+        (Column::Name, widest_name.max(24)),
+        (Column::Offsets, OFFSETS_CELLS),
+        (Column::Brokers, 32),
+        (Column::Name, 40),
+        (Column::Brokers, 44),
+    ]
+}
+
+/// The width of the longest name that a row stands for. It does not depend on whether a topic is expanded.
+pub(super) fn name_width(row: &PartitionRow) -> u16 {
+    let last_partition = match u32::try_from(row.name.partition) {
+        Ok(partition) => partition,
+        Err(_) if row.name.is_internal() => return 0,
+        Err(_) => row.folded.partitions.saturating_sub(1),
+    };
+    width(&row.name.topic) + 2 + last_partition.checked_ilog10().unwrap_or(0) as u16
+}
 
 /// One broker's column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,22 +100,28 @@ pub(super) struct ColumnWidths {
 }
 
 impl ColumnWidths {
-    /// Gives every broker a narrow column first, and then widens the columns in the order of [`WIDENING_ORDER`].
-    fn new(cells: u16, brokers: usize) -> ColumnWidths {
-        let mut widths = ColumnWidths { name: 10, rate: 0, broker: 12, offsets: 0, broker_count: 0 };
-        let available = cells.saturating_sub(widths.before_brokers() + 1);
-        let count = (available / widths.broker).min(u16::try_from(brokers).unwrap_or(u16::MAX)).max(1);
-        widths.broker_count = count;
-        let mut spare = if usize::from(count) < brokers { 0 } else { available.saturating_sub(count * widths.broker) };
+    /// Gives every broker a column for its symbol first, and then widens the columns in the order of [`widening_order`].
+    fn new(cells: u16, brokers: &[BrokerId], widest_name: u16) -> ColumnWidths {
+        // The heading of the selected broker is its id in brackets.
+        let id_digits = brokers.iter().filter_map(|id| id.0.checked_ilog10()).max().unwrap_or(0) as u16;
+        let name = widest_name.clamp(10, NAME_CELLS_MIN);
+        let mut widths = ColumnWidths { name, rate: 0, broker: SYMBOL_CELLS + id_digits, offsets: 0, broker_count: 0 };
 
-        for (column, growth_max) in WIDENING_ORDER {
+        let available = cells.saturating_sub(widths.before_brokers() + 1);
+        let count = (available / widths.broker).min(u16::try_from(brokers.len()).unwrap_or(u16::MAX)).max(1);
+        widths.broker_count = count;
+        let is_complete = usize::from(count) >= brokers.len();
+        let mut spare = if is_complete { available.saturating_sub(count * widths.broker) } else { 0 };
+
+        for (column, target) in widening_order(widest_name) {
             // The width that grows, by how much in a step, and the cells that a step costs in all.
             let (width, step, cost) = match column {
                 Column::Name => (&mut widths.name, 1, 1),
                 Column::Brokers => (&mut widths.broker, 1, count),
-                Column::Rate => (&mut widths.rate, growth_max, growth_max),
-                Column::Offsets => (&mut widths.offsets, growth_max, growth_max),
+                Column::Rate => (&mut widths.rate, target, target),
+                Column::Offsets => (&mut widths.offsets, target, target),
             };
+            let growth_max = target.saturating_sub(*width);
             let growth = growth_max.min(spare / cost * step);
             *width += growth;
             spare -= growth / step * cost;
@@ -116,9 +147,13 @@ pub(super) struct ClusterLayout {
     pub brokers: Rect,
     /// The row of the headings: the brokers' last row, or the one below it.
     pub headings: u16,
-    /// The rows of topics and partitions, with the one that counts the others.
+    /// The rows of topics and partitions.
     pub table: Rect,
-    /// The height that the table can have.
+    /// The row below them, if there are more of them, or if names are shortened.
+    pub footer: Rect,
+    /// The width of the longest name.
+    pub widest_name: u16,
+    /// How many rows the table can show without scrolling.
     pub table_capacity: u16,
     /// The groups with their heading.
     pub groups: Rect,
@@ -142,7 +177,11 @@ impl ClusterLayout {
         let body = frame.body;
         let is_dense = model.cluster.dense;
         let to_rows = |count: usize| u16::try_from(count).unwrap_or(u16::MAX - 1);
-        let has_cards = body.height >= CARDS_FROM_ROWS && !is_dense;
+        let widest_name = view.rows.rows.iter().map(name_width).fold(model.cluster.list.widest_name, u16::max);
+        let ids: Vec<BrokerId> = view.brokers.iter().map(|card| card.id).collect();
+        let widths = ColumnWidths::new(body.width, &ids, widest_name);
+        let is_tall = body.height >= CARDS_FROM_ROWS && !is_dense;
+        let has_cards = is_tall && widths.broker >= CARD_CELLS;
         let gap = u16::from(body.height >= SPACIOUS_FROM_ROWS && !is_dense);
         let part = |y: u16, height: u16| Rect { y, height: height.min(body.bottom().saturating_sub(y)), ..body };
 
@@ -156,14 +195,18 @@ impl ClusterLayout {
         // A lesson is about its partitions, so the other parts get only the rows that these leave.
         let reserved =
             if is_dense || frame.is_lesson_view { 0 } else { gap + group_rows + if has_cards { 3 } else { 1 } };
-        let table_capacity = body.bottom().saturating_sub(table_y + reserved);
-        let table = part(table_y, to_rows(view.rows.total).max(1).min(table_capacity));
+        let available = body.bottom().saturating_sub(table_y + reserved);
+        let name_rows = u16::from(widest_name > widths.name && available > 1);
+        let table_capacity = available - name_rows;
+        let footer_rows = if to_rows(view.rows.total) > table_capacity { u16::from(available > 1) } else { name_rows };
+        let table = part(table_y, to_rows(view.rows.total).max(1).min(available - footer_rows));
+        let footer = part(table.bottom(), footer_rows);
 
         // Further groups get the rows that the table does not need.
         let more_groups = group_count
             .saturating_sub(reserved_group_rows(frame))
-            .min((table_capacity - table.height).saturating_sub(ERROR_ROWS));
-        let groups = part(table.bottom() + gap, group_rows + more_groups);
+            .min((available - table.height - footer_rows).saturating_sub(ERROR_ROWS));
+        let groups = part(footer.bottom() + gap, group_rows + more_groups);
         let groups = if groups.height < group_rows.min(2) { Rect { height: 0, ..groups } } else { groups };
 
         let error_rows =
@@ -176,14 +219,13 @@ impl ClusterLayout {
         let free_rows = body.bottom().saturating_sub(used_until);
         let legend_rows_max = if model.legend && !is_dense { LEGEND_ROWS_MAX } else { 0 };
         let title_and_brokers = 1 + to_rows(view.brokers.len());
-        let has_scene = has_cards && !frame.is_lesson_view && free_rows >= title_and_brokers + legend_rows_max.min(1);
+        let has_scene = is_tall && !frame.is_lesson_view && free_rows >= title_and_brokers + legend_rows_max.min(1);
         let spare_rows = if has_scene { free_rows - title_and_brokers } else { free_rows };
         let legend_rows = legend_rows_max.min(spare_rows);
         let legend = part(body.bottom() - legend_rows, legend_rows);
         let scene_y = used_until + u16::from(spare_rows > legend_rows);
         let scene = part(scene_y, if has_scene { legend.y - scene_y } else { 0 });
 
-        let widths = ColumnWidths::new(body.width, view.brokers.len());
         let shown = visible_brokers(model, view, widths.broker_count.into());
         let positions = (body.x + widths.before_brokers()..).step_by(widths.broker.into());
         let columns = shown.into_iter().zip(positions).map(|(index, x)| BrokerColumn {
@@ -197,6 +239,8 @@ impl ClusterLayout {
             brokers,
             headings: table_y.saturating_sub(1),
             table,
+            footer,
+            widest_name,
             table_capacity,
             groups,
             errors,
@@ -229,8 +273,8 @@ impl ClusterLayout {
     }
 
     /// The rows of the table, if it starts with row `first` of `total`.
-    pub(super) fn visible_rows(&self, first: usize, total: usize) -> VisibleListRange {
-        visible_range(first, first, self.table.height.max(1).into(), total)
+    pub(super) fn visible_rows(&self, first: usize, total: usize) -> Range<usize> {
+        visible_rows(first, first, self.table.height.into(), total)
     }
 }
 
@@ -258,10 +302,11 @@ mod tests {
     #[test]
     fn a_wider_terminal_never_shows_less() {
         let parts = |it: ColumnWidths| [it.name, it.rate, it.broker, it.offsets, it.broker_count];
-        for brokers in 1..12 {
+        for (count, widest_name) in (1..30).flat_map(|count| [8, 30, 65, 249].map(|name| (count, name))) {
+            let brokers: Vec<BrokerId> = (1..=count).map(BrokerId).collect();
             for cells in 60..300 {
-                let narrow = ColumnWidths::new(cells, brokers);
-                let wide = ColumnWidths::new(cells + 1, brokers);
+                let narrow = ColumnWidths::new(cells, &brokers, widest_name);
+                let wide = ColumnWidths::new(cells + 1, &brokers, widest_name);
                 assert!(parts(narrow).iter().zip(parts(wide)).all(|(less, more)| *less <= more), "{narrow:?} {wide:?}");
                 assert!(
                     narrow.before_brokers() + narrow.broker * narrow.broker_count + narrow.offsets < cells,

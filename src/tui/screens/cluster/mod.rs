@@ -21,6 +21,7 @@ pub(crate) use update::{select_adjacent_event, select_partition, sort_by, table_
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
+use crate::update::changes;
 
 /// The name, keys and handlers of the Cluster screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
@@ -33,12 +34,10 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     request: scene::add_to_request,
     on_view: update::on_new_view,
     on_cluster_change: |model| model.cluster = ClusterScreen::default(),
-    on_key: |model, key| model.cluster.list.on_filter_key(key).then(Vec::new),
-    on_paste: |model, text| model.cluster.list.on_filter_paste(text),
-    filter_prompt: view::filter_prompt,
+    match_count: |model| Some(model.view.rows.total),
+    actions: changes::broker_and_partition_actions,
     on_move: update::on_navigation_key,
     on_click: update::on_click,
     draw: view::draw,
-    draw_hints: view::draw_hints,
     ..super::DEFAULTS
 };

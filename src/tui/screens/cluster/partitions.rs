@@ -9,10 +9,13 @@
 
 use super::ClusterPane;
 use super::layout::{BrokerColumn, ClusterLayout, NAME_INDENT, OFFSETS_CELLS};
+use super::update::PARTITIONS;
 use crate::glyphs;
+use crate::list::{DrawnList, FittedNames};
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_duration, format_lag, format_offset};
-use crate::pen::{Pen, longest_fitting, truncate_partition_name};
+use crate::pen::{Pen, styled, truncate_middle, width};
+use crate::screen::Screen;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::mark::{self, StatusIndicator};
 use kafkarium_view::{
@@ -50,10 +53,18 @@ fn significant_lag(view: &ClusterView, row: &PartitionRow, replica: &ReplicaView
     if is_following && replica.behind <= usual_lag { 0 } else { replica.behind }
 }
 
+/// The name of a topic or partition in the table.
+fn row_name(row: &PartitionRow) -> String {
+    match &row.summary {
+        Some(_) if row.name.is_internal() => "internal".to_owned(),
+        Some(_) => row.name.topic.to_string(),
+        None => row.name.to_string(),
+    }
+}
+
 impl<'a> PartitionTable<'a> {
     pub(super) fn new(model: &'a Model, view: &'a ClusterView, layout: &'a ClusterLayout) -> PartitionTable<'a> {
-        let range = layout.visible_rows(model.cluster.list.first, view.rows.total);
-        let visible = range.first..range.first + range.count.min(layout.table.height.into());
+        let visible = layout.visible_rows(model.cluster.list.first, view.rows.total);
         let rows = (view.rows.first..).zip(&view.rows.rows).filter(|(index, _)| visible.contains(index)).collect();
         let mut table = PartitionTable { model, view, layout, rows, scale: SCALE_MIN };
 
@@ -86,10 +97,17 @@ impl<'a> PartitionTable<'a> {
         let theme = pen.theme;
         let area = self.layout.table;
         let list = &self.model.cluster.list;
-        self.draw_headings(pen);
+
+        // All rows of the window decide what is folded, so that it does not change with each step.
+        let names: Vec<String> = self.view.rows.rows.iter().map(row_name).collect();
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let first = self.rows.first().map_or(0, |(index, _)| index - self.view.rows.first);
+        let fitted =
+            FittedNames::new(&names, first..first + self.rows.len(), self.layout.widest_name, self.layout.widths.name);
+        self.draw_headings(pen, &fitted);
 
         if self.view.rows.total == 0 {
-            let text = match (list.active_filter(), self.view.brokers.iter().any(|card| card.state.is_responsive())) {
+            let text = match (list.filter.as_str(), self.view.brokers.iter().any(|card| card.state.is_responsive())) {
                 ("", true) => "No partitions.".into(),
                 ("", false) => "No broker answers. The partitions appear as soon as one does.".into(),
                 (filter, _) => format!("No partition matches {filter}.  Esc clears the filter"),
@@ -97,23 +115,44 @@ impl<'a> PartitionTable<'a> {
             pen.draw_text(area.x + 3, area.y, area.width.saturating_sub(3), &text, theme.fg(ColorRole::Text));
         }
 
-        let range = self.layout.visible_rows(list.first, self.view.rows.total);
-        for (index, row) in &self.rows {
-            self.draw_row(pen, row, *index == list.index, area.y + (index - range.first) as u16);
+        let visible = self.layout.visible_rows(list.first, self.view.rows.total);
+        let mut whole_name = None;
+        for ((index, row), name) in self.rows.iter().zip(&fitted.texts) {
+            self.draw_row(pen, row, name, *index == list.index, area.y + (index - visible.start) as u16);
+            if *index == list.index {
+                whole_name = Some(names[index - self.view.rows.first]).filter(|whole| whole != name);
+            }
+        }
+        DrawnList::draw_scrollbar_for(pen, &PARTITIONS, area, &visible, (list.index, self.view.rows.total));
+        self.draw_footer(pen, whole_name, self.view.rows.total - visible.len());
+    }
+
+    /// The whole name of the selected row, the number of the rows that are left out, and a key that helps with them.
+    fn draw_footer(&self, pen: &mut Pen<'_>, whole_name: Option<&str>, hidden_rows: usize) {
+        let row = self.layout.footer;
+        if row.is_empty() {
+            return;
         }
 
-        if range.below > 0 {
-            let y = area.bottom() - 1;
-            let text = format!("… {} more", format_count(range.below as u64));
-            let x = pen.draw_text(area.x + 3, y, area.width, &text, theme.fg(ColorRole::Faint));
-            let has_problems = self.view.totals.all_in_sync < self.view.totals.partitions;
-            let hint = match self.model.cluster.sort {
-                PartitionRowOrder::Topic if has_problems => theme.styled_key_hint("   s", " worst first"),
-                _ if self.model.cluster.dense => return,
-                _ => theme.styled_key_hint("   z", " more rows"),
-            };
-            pen.draw_styled(x, y, area.right().saturating_sub(x), &hint);
+        let mut x = row.x + 1;
+        let end = row.right() - 1;
+        if let Some(name) = whole_name {
+            x = pen.draw_text(x, row.y, end - x, &truncate_middle(name, end - x), pen.theme.bold(ColorRole::Text));
         }
+        let count = format!("  … {} more", format_count(hidden_rows as u64));
+        if hidden_rows == 0 || x + width(&count) > end {
+            return;
+        }
+
+        x = pen.draw_text(x, row.y, end - x, &count, pen.theme.fg(ColorRole::Faint)) + 3;
+        let has_problems = self.view.totals.all_in_sync < self.view.totals.partitions;
+        let key = match self.model.cluster.sort {
+            _ if self.model.screen != Screen::Cluster => return,
+            PartitionRowOrder::Topic if has_problems => ("s", "worst first"),
+            _ if self.model.cluster.dense => return,
+            _ => ("z", "more rows"),
+        };
+        pen.draw_keys(x, row.y, end.saturating_sub(x), &[key]);
     }
 
     /// Where the columns `IN SYNC` and `IN /s` end.
@@ -122,7 +161,7 @@ impl<'a> PartitionTable<'a> {
         (end - self.layout.widths.rate, end)
     }
 
-    fn draw_headings(&self, pen: &mut Pen<'_>) {
+    fn draw_headings(&self, pen: &mut Pen<'_>, names: &FittedNames<'_>) {
         let layout = self.layout;
         let style = pen.theme.fg(ColorRole::Faint);
         let x = layout.table.x + 1;
@@ -136,7 +175,7 @@ impl<'a> PartitionTable<'a> {
             PartitionRowOrder::Rate => "BY RATE ↓",
         };
 
-        pen.draw_text(x, y, layout.widths.name, title, style);
+        pen.draw_text(x, y, layout.widths.name, &names.heading(title, layout.widths.name), style);
         pen.draw_text_right(x, in_sync_end, y, "IN SYNC", style);
         pen.draw_text_right(in_sync_end, rate_end, y, "IN /s", style);
         pen.draw_text(layout.brokers_end() + 1, y, layout.widths.offsets, " EPOCH  HIGH WATERMARK", style);
@@ -149,7 +188,7 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
-    fn draw_row(&self, pen: &mut Pen<'_>, row: &PartitionRow, is_selected: bool, y: u16) {
+    fn draw_row(&self, pen: &mut Pen<'_>, row: &PartitionRow, name: &str, is_selected: bool, y: u16) {
         let theme = pen.theme;
         let layout = self.layout;
         let area = self.layout.table;
@@ -162,7 +201,7 @@ impl<'a> PartitionTable<'a> {
             return;
         }
 
-        self.draw_name(pen, row, is_selected, y);
+        self.draw_name(pen, row, name, is_selected, y);
         self.draw_numbers(pen, row, y);
         self.draw_separators(pen, y);
         for column in &layout.columns {
@@ -175,7 +214,7 @@ impl<'a> PartitionTable<'a> {
         }
     }
 
-    fn draw_name(&self, pen: &mut Pen<'_>, row: &PartitionRow, is_selected: bool, y: u16) {
+    fn draw_name(&self, pen: &mut Pen<'_>, row: &PartitionRow, name: &str, is_selected: bool, y: u16) {
         let theme = pen.theme;
         let x = self.layout.table.x;
         let cells = self.layout.widths.name;
@@ -190,15 +229,16 @@ impl<'a> PartitionTable<'a> {
 
         let Some(summary) = &row.summary else {
             pen.draw_text(x + 2, y, is_blocked.into(), state.glyph, style);
-            pen.draw_text(x + NAME_INDENT, y, cells, &truncate_partition_name(&row.name.to_string(), cells), style);
+            pen.draw_text(x + NAME_INDENT, y, cells, name, style);
             return;
         };
 
         let glyph = if summary.is_expanded { glyphs::EXPANDED } else { glyphs::COLLAPSED };
         pen.draw_text(x + 1, y, 1, glyph, theme.fg(ColorRole::Dim));
-        let name = if row.name.is_internal() { "internal" } else { &row.name.topic };
-        let name = if is_blocked && !summary.is_expanded { format!("{name} {}", state.glyph) } else { name.to_owned() };
-        pen.draw_text(x + NAME_INDENT - 1, y, cells + 1, &truncate_partition_name(&name, cells + 1), style);
+        let end = pen.draw_text(x + NAME_INDENT - 1, y, cells, name, style);
+        if is_blocked && !summary.is_expanded {
+            pen.draw_text(end + 1, y, 1, state.glyph, style);
+        }
     }
 
     fn draw_numbers(&self, pen: &mut Pen<'_>, row: &PartitionRow, y: u16) {
@@ -246,7 +286,7 @@ impl<'a> PartitionTable<'a> {
             (ReplicaSyncStatus::Dead, 0) if row.leader.is_none() => {
                 draw_state(pen, cell, state.glyph, state.role, &["dead, no leader", state.label]);
             }
-            (_, 0) => draw_state(pen, cell, state.glyph, state.role, &[state.label, ""]),
+            (_, 0) => draw_state(pen, cell, state.glyph, state.role, &[state.label]),
             (_, lag) => self.draw_lag(pen, cell, state, lag, false),
         }
     }
@@ -285,7 +325,7 @@ impl<'a> PartitionTable<'a> {
                 let count = format_count(leaders.into());
                 draw_state(pen, cell, glyphs::LEADER, ColorRole::LeadLow, &[&format!("leads {count}"), &count]);
             }
-            (0, role, _) => draw_state(pen, cell, state.glyph, role, &[state.label, ""]),
+            (0, role, _) => draw_state(pen, cell, state.glyph, role, &[state.label]),
         }
     }
 
@@ -293,13 +333,13 @@ impl<'a> PartitionTable<'a> {
     fn draw_lag(&self, pen: &mut Pen<'_>, cell: Rect, state: StatusIndicator, lag: u64, is_maximum: bool) {
         let theme = pen.theme;
         let is_wide = cell.width >= 24;
-        let full_bar = cell.width.saturating_sub(if is_wide { 14 } else { 8 }).max(2);
+        let full_bar = if cell.width < 9 { 0 } else { cell.width.saturating_sub(if is_wide { 14 } else { 8 }).max(2) };
         let cells = (u128::from(lag) * u128::from(full_bar)).div_ceil(self.scale.into()) as u16;
         let x = pen.draw_text(cell.x, cell.y, 1, state.glyph, theme.fg(state.role)) + 1;
         pen.draw_repeated_glyph(x, cell.y, cells, glyphs::LAG, theme.fg(ColorRole::Lag));
 
         let number = if cell.width < 11 { format_lag(lag) } else { format_count(lag) };
-        let number_x = pen.draw_text_right(x, cell.right(), cell.y, &number, theme.bold(ColorRole::Lag));
+        let number_x = pen.draw_styled_right(x, cell.right(), cell.y, &[styled(number, theme.bold(ColorRole::Lag))]);
         if is_maximum && is_wide {
             pen.draw_text_right(x + full_bar, number_x, cell.y, "up to ", theme.fg(ColorRole::Dim));
         }
@@ -309,7 +349,7 @@ impl<'a> PartitionTable<'a> {
 /// A glyph, and the first label that fits.
 fn draw_state(pen: &mut Pen<'_>, cell: Rect, glyph: &str, role: ColorRole, labels: &[&str]) {
     let theme = pen.theme;
-    let cells = cell.width - 2;
+    let cells = cell.width.saturating_sub(2);
     pen.draw_text(cell.x, cell.y, 1, glyph, theme.fg(role));
     // The dimmed colours are too faint for text.
     let text_role = match role {
@@ -317,5 +357,7 @@ fn draw_state(pen: &mut Pen<'_>, cell: Rect, glyph: &str, role: ColorRole, label
         ColorRole::LeadLow => ColorRole::Text,
         role => role,
     };
-    pen.draw_text(cell.x + 2, cell.y, cells, longest_fitting(labels, cells), theme.fg(text_role));
+    if let Some(label) = labels.iter().find(|label| width(label) <= cells) {
+        pen.draw_text(cell.x + 2, cell.y, cells, label, theme.fg(text_role));
+    }
 }

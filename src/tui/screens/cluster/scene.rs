@@ -6,10 +6,10 @@ use super::layout::ClusterLayout;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::pen::{Pen, styled};
+use crate::pen::Pen;
 use crate::scene::{Scene, SceneOptions};
 use crate::screen::Screen;
-use crate::theme::ColorRole;
+use crate::widgets::panel::Panel;
 use kafkarium_view::is_internal;
 use kafkarium_view::lesson_model::LessonFocus;
 use kafkarium_view::{ClusterView, PartitionName, SceneLayer, ViewRequest};
@@ -76,16 +76,14 @@ pub(super) fn below_table(model: &Model, view: &ClusterView, area: Rect) -> Opti
 
 /// Draws the scene into the free rows below the table, with a title that names what it shows. Returns it for the legend.
 pub(super) fn draw_below_table(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) -> Option<Scene> {
-    let theme = pen.theme;
     let scene = below_table(model, view, area)?;
     let partition = model.scene_of_selection()?.partition;
     let left_out = scene.describe_left_out_partitions(view.scene.as_ref()?);
 
     // The rows of a single partition do not have its name.
     let name = if scene.partitions_shown() == 1 { partition.to_string() } else { partition.topic.to_string() };
-    let mut title = vec![styled(format!(" Scene of {name}"), theme.bold(ColorRole::Text))];
-    title.extend(left_out.map(|text| styled(format!("  {text}"), theme.fg(ColorRole::Dim))));
-    pen.draw_titled_rule(area.x, area.right() - 1, area.y, &title, &theme.styled_key_hint("v", " enlarge"));
+    let panel = Panel::new(format!("Scene of {name}")).with_note(left_out.unwrap_or_default());
+    panel.with_keys([("v", "enlarge")]).draw(pen, area);
     scene.draw(pen);
     Some(scene)
 }

@@ -4,11 +4,11 @@
 
 use super::ClusterPane;
 use super::clients::selectable_rows;
-use super::layout::ClusterLayout;
+use super::layout::{ClusterLayout, name_width};
 use super::scene;
 use super::state::ClientRow;
 use crate::layout::ScreenLayout;
-use crate::list::{SelectionMove, visible_range};
+use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screen::Screen;
@@ -22,6 +22,32 @@ use std::sync::Arc;
 
 /// The topic of the demo workload that the manual uses.
 const DEMO_MAIN_TOPIC: &str = "orders";
+
+pub(super) static PARTITIONS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.cluster.list),
+    select: |model, index| {
+        select_row(model, index);
+        Vec::new()
+    },
+};
+
+pub(super) static GROUPS: ListSpec = ListSpec {
+    cursor: |_| None,
+    select: |model, index| {
+        let group = model.view.group_summaries.as_ref().and_then(|groups| groups.rows.get(index));
+        select_client_row(model, group.map(|group| ClientRow::Group(Arc::clone(&group.row.name))));
+        Vec::new()
+    },
+};
+
+pub(super) static ERRORS: ListSpec = ListSpec {
+    cursor: |_| None,
+    select: |model, index| {
+        let error = model.view.health.client_errors.get(index);
+        select_client_row(model, error.map(|error| ClientRow::Error(error.key.clone())));
+        Vec::new()
+    },
+};
 
 /// Opens the screen as it was; if it is open already, goes one step back.
 pub(super) fn open_or_go_back(model: &mut Model) -> Vec<Cmd> {
@@ -42,8 +68,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if cluster.pane != ClusterPane::Matrix || cluster.event.is_some() {
         cluster.focus_partitions();
     } else if !cluster.list.filter.is_empty() {
-        cluster.list.filter.clear();
-        cluster.list.is_index_pending = true;
+        cluster.list.clear_filter();
     } else if cluster.shows_scene {
         cluster.shows_scene = false;
     } else if model.cluster.dense {
@@ -75,11 +100,18 @@ pub(crate) fn table_capacity(model: &Model) -> usize {
 impl Model {
     /// Moves the window of partitions so that the selection is visible.
     pub(crate) fn keep_selection_in_view(&mut self) {
-        let rows = table_capacity(self);
-        let total = self.view.rows.total;
-        let list = &mut self.cluster.list;
-        list.first = visible_range(list.first, list.index.min(total.saturating_sub(1)), rows.max(1), total).first;
+        let Some(layout) = current_layout(self) else { return };
+        self.cluster.list.first =
+            self.cluster.list.window_start(layout.table.height.max(1).into(), self.view.rows.total);
     }
+}
+
+/// Selects the topic or partition at an index.
+fn select_row(model: &mut Model, index: usize) {
+    model.cluster.focus_partitions();
+    model.cluster.is_chosen = true;
+    model.cluster.list.select_index(index, partition_at_index(&model.view, index));
+    model.keep_selection_in_view();
 }
 
 /// The row at an index, if the view has it.
@@ -98,7 +130,7 @@ fn is_expanded_topic(row: &PartitionRow) -> bool {
 /// The visible groups and errors.
 fn client_rows(model: &Model) -> Vec<ClientRow> {
     let table = current_layout(model).filter(|_| !model.cluster.shows_scene);
-    table.iter().flat_map(|layout| selectable_rows(layout, &model.view)).map(|(_, row)| row).collect()
+    table.iter().flat_map(|layout| selectable_rows(layout, &model.view)).collect()
 }
 
 /// Selects a group or an error. Without one, the partitions get the keys.
@@ -126,7 +158,7 @@ fn move_in_client_rows(model: &mut Model, to: SelectionMove) -> bool {
 
 /// A key of movement: along the partitions and the brokers, or the events of the timeline.
 pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    if matches!(to, SelectionMove::Left | SelectionMove::Right) {
+    if to.is_horizontal() {
         if model.cluster.pane == ClusterPane::Timeline {
             select_adjacent_event(model, to == SelectionMove::Right);
             return Vec::new();
@@ -138,11 +170,8 @@ pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd
         return Vec::new();
     }
 
-    let page = model.layout().map_or(10, |frame| usize::from(frame.body.height / 2).max(1));
-    model.cluster.focus_partitions();
-    model.cluster.is_chosen = true;
-    model.cluster.list.move_selection(to, view.rows.total, page, |index| partition_at_index(&view, index));
-    model.keep_selection_in_view();
+    let page = current_layout(model).map_or(10, |layout| layout.table.height.max(1).into());
+    select_row(model, to.target_index(model.cluster.list.index, view.rows.total, page));
     Vec::new()
 }
 
@@ -213,11 +242,6 @@ pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     Vec::new()
 }
 
-pub(super) fn start_filter_input(model: &mut Model) -> Vec<Cmd> {
-    model.cluster.list.start_filter_input();
-    Vec::new()
-}
-
 /// Changes the order.
 pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
     let next = match model.cluster.sort {
@@ -249,7 +273,7 @@ pub(super) fn start_demo_workload(model: &mut Model) -> Vec<Cmd> {
     if model.shows_welcome_page() { vec![Cmd::Run("demo".into())] } else { Vec::new() }
 }
 
-/// A click on a broker, a row, or the line that counts the other rows.
+/// A click on a broker, or on a row of the table.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let (x, y) = click.at;
@@ -269,24 +293,13 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
         return Some(if click.is_double { press_key(model, "x") } else { changes::request_broker_forecast(model) });
     }
 
-    if layout.table.contains(click.at.into()) {
-        let range = layout.visible_rows(model.cluster.list.first, view.rows.total);
-        let position = usize::from(y - layout.table.y);
-        if position >= range.count {
-            return (range.below > 0).then(|| toggle_dense_layout(model));
-        }
-
-        let index = range.first + position;
-        model.cluster.list.select_index(index, partition_at_index(&view, index));
-        model.cluster.focus_partitions();
-        model.cluster.is_chosen = true;
-        if let Some(broker) = layout.broker_at(x).filter(|broker| model.cluster.broker != Some(*broker)) {
-            model.cluster.broker = Some(broker);
-            return Some(changes::request_broker_forecast(model));
-        }
-    } else {
-        let (_, row) = selectable_rows(&layout, &view).into_iter().find(|(row_y, _)| *row_y == y)?;
-        select_client_row(model, Some(row));
+    if !layout.table.contains(click.at.into()) {
+        return None;
+    }
+    select_row(model, layout.visible_rows(model.cluster.list.first, view.rows.total).nth((y - layout.table.y).into())?);
+    if let Some(broker) = layout.broker_at(x).filter(|broker| model.cluster.broker != Some(*broker)) {
+        model.cluster.broker = Some(broker);
+        return Some(changes::request_broker_forecast(model));
     }
     Some(if click.is_double { press_key(model, "↵") } else { Vec::new() })
 }
@@ -299,6 +312,12 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
     if !model.cluster.broker.is_some_and(is_known) {
         model.cluster.broker = view.brokers.first().map(|card| card.id);
     }
+
+    // The columns do not move while the user scrolls through a long list.
+    if rows.rows.len() == rows.total {
+        model.cluster.list.widest_name = 0;
+    }
+    model.cluster.list.measure_names(rows.rows.iter().map(name_width));
 
     let is_first_selection = model.cluster.list.selected.is_none() && model.cluster.list.index == 0;
     if is_first_selection {
@@ -365,16 +384,16 @@ fn keep_selected_topic_open(model: &mut Model) {
     let is_overfull = model.view.rows.total > table_capacity(model);
     let cluster = &mut model.cluster;
     // A search expands every topic that it finds.
-    if model.screen != Screen::Cluster || !cluster.list.active_filter().is_empty() {
+    if model.screen != Screen::Cluster || !cluster.list.filter.is_empty() {
         return;
     }
     cluster.visited_topics.retain(|topic| model.view.rows.rows.iter().any(|row| row.name.topic == *topic));
-    if let Some(name) = cluster.list.selected.as_ref().filter(|name| !name.is_all_of_topic() && !name.is_internal()) {
+    if let Some(name) = cluster.list.selected.clone().filter(|name| !name.is_all_of_topic() && !name.is_internal()) {
         if is_overfull && cluster.visited_topics.iter().any(|topic| *topic != name.topic) {
             cluster.visited_topics.clear();
             cluster.list.is_index_pending = true;
         }
-        cluster.visited_topics.insert(Arc::clone(&name.topic));
+        cluster.visited_topics.insert(name.topic);
     }
 }
 

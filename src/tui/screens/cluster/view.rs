@@ -1,17 +1,14 @@
-//! Draws the Cluster screen: brokers, partitions, groups, errors, the scene, the legend and the hints.
+//! Draws the Cluster screen: brokers, partitions, groups, errors, the scene and the legend.
 
 use super::layout::ClusterLayout;
 use super::partitions::PartitionTable;
-use super::{clients, keys, legend, scene, welcome};
-use crate::key_binding::ScreenKeymap;
-use crate::layout::{ScreenLayout, WidthBreakpoint};
+use super::{clients, legend, scene, welcome};
+use crate::layout::ScreenLayout;
+use crate::list::format_position;
 use crate::model::Model;
 use crate::numbers::{format_bytes, format_count, pluralize};
 use crate::pen::{Pen, longest_fitting, styled};
-use crate::screens::FilterPrompt;
-use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::ColorRole;
-use crate::widgets::hints::KeyHintRow;
 use crate::widgets::{broker_card, controller_row, mark};
 use kafkarium_view::{ClusterView, PartitionCount, PartitionSeverity};
 use ratatui::layout::Rect;
@@ -42,7 +39,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     legend::draw(pen, view, &layout, &table, scene.as_ref());
 }
 
-/// The area at the left of the brokers: the totals, and the keys of the rows or the brokers without a column.
+/// The area at the left of the brokers: the totals, the brokers without a column, the filter and the position.
 fn draw_corner(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
     let totals = view.user_totals();
@@ -77,14 +74,20 @@ fn draw_corner(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &
         pen.draw_text(x, y, cells, &text, style);
     }
 
+    let mut at = x;
+    let end = x + cells - 1;
     if let hidden @ 1.. = view.brokers.len() - layout.columns.len() {
         let text = format!("+{} ›", pluralize(hidden as u64, "broker"));
-        pen.draw_text(x, last_y, cells, &text, theme.bold(ColorRole::Focus));
-    } else if !frame.is_lesson_view {
-        // The effect of a key replaces the hint row.
-        let keys: &[_] =
-            if model.pending_confirm.is_some() { &[("h l", "broker")] } else { &[("j k", "row"), ("↵", "open")] };
-        KeyHintRow { x, y: last_y, until: x + cells + 2 }.draw_keys(pen, keys);
+        at = pen.draw_text(at, last_y, cells, &text, theme.bold(ColorRole::Focus)) + 2;
+    }
+    let list = &model.cluster.list;
+    if !list.filter.is_empty() {
+        at =
+            pen.draw_text(at, last_y, end.saturating_sub(at), &format!("/{}", list.filter), theme.fg(ColorRole::Focus))
+                + 2;
+    }
+    if view.rows.total > layout.table.height.into() && !frame.is_lesson_view {
+        pen.draw_styled_right(at, end, last_y, &[styled(format_position(list.index, view.rows.total), dim)]);
     }
 }
 
@@ -96,7 +99,8 @@ fn draw_brokers(pen: &mut Pen<'_>, layout: &ClusterLayout, table: &PartitionTabl
         let is_selected = model.cluster.broker == Some(card.id);
         // On a low terminal the headings are in the row of the brokers' status, where a fault matters more.
         let is_row_shared = layout.headings < layout.brokers.bottom();
-        let has_heading = table.largest_lag(column) > 0 && (!is_row_shared || card.faults.is_empty());
+        let has_room = layout.cell(column, 0).width >= 3 && (!is_row_shared || card.faults.is_empty());
+        let has_heading = has_room && table.largest_lag(column) > 0;
 
         if layout.has_broker_cards() {
             let area = Rect { x: column.x, width: layout.widths.broker, ..layout.brokers };
@@ -114,44 +118,4 @@ fn draw_brokers(pen: &mut Pen<'_>, layout: &ClusterLayout, table: &PartitionTabl
             pen.draw_text(cell.x, cell.y, cell.width, heading, pen.theme.fg(ColorRole::Faint));
         }
     }
-}
-
-/// The filter while it is typed.
-pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
-    let input = model.cluster.list.filter_input.as_ref()?;
-    Some(FilterPrompt { input, match_count: model.view.rows.total, escape_hint: " show all   ! inverts" })
-}
-
-/// The hint row. On a narrow terminal the effect of a key takes all of it.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
-    let theme = pen.theme;
-    let x = frame.area.x + 1;
-    let y = frame.hints;
-    let end = frame.area.right().saturating_sub(1);
-    if let Some(pending) = model.pending_confirm.as_ref().filter(|_| frame.width == WidthBreakpoint::Narrow) {
-        return draw_confirm_hint(pen, pending, x, end, y);
-    }
-
-    let command = if frame.width >= WidthBreakpoint::Medium { " command" } else { "" };
-    let tail = [
-        styled("  :", theme.bold(ColorRole::Focus)),
-        styled(command, theme.fg(ColorRole::Dim)),
-        styled("  ?", theme.bold(ColorRole::Focus)),
-        styled(" help", theme.fg(ColorRole::Dim)),
-    ];
-    let until = pen.draw_styled_right(x, end, y, &tail);
-    if let Some(pending) = &model.pending_confirm {
-        return draw_confirm_hint(pen, pending, x, until, y);
-    }
-
-    let mut at = x;
-    let filter = &model.cluster.list.filter;
-    if !filter.is_empty() {
-        at = pen.draw_text(at, y, 24, &format!(" /{filter} "), theme.badge_style(ColorRole::Focus)) + 2;
-    }
-
-    let mut hints = ScreenKeymap(keys::KEYS).hints(model);
-    // The other keys have no effect in an empty cluster.
-    hints.retain(|(key, _)| !model.shows_welcome_page() || ["K", "R", "n", "Space"].contains(key));
-    KeyHintRow { x: at, y, until: until + 2 }.draw_keys(pen, &hints);
 }

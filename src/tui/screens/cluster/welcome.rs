@@ -32,19 +32,14 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
         pen.draw_text(at + 2, y, name_cells, name, theme.bold(ColorRole::Text));
         let from = x + 5 + name_cells;
         pen.draw_text(from, y, body.right().saturating_sub(from), text, theme.fg(ColorRole::Dim));
+        pen.record_key(Rect { x, y, width: cells, height: 1 }, key);
         y += row_pitch;
     }
 
     y += 1;
     if y < bottom {
-        let help = [
-            styled("Help: ", theme.fg(ColorRole::Dim)),
-            styled("?", theme.bold(ColorRole::Focus)),
-            styled(" lists every key, ", theme.fg(ColorRole::Dim)),
-            styled(":", theme.bold(ColorRole::Focus)),
-            styled(" finds every command.", theme.fg(ColorRole::Dim)),
-        ];
-        pen.draw_styled_centered(body, y, &help);
+        let keys = [("?", "lists every key"), (":", "finds every command")];
+        pen.draw_keys(body.x + body.width.saturating_sub(pen.keys_width(&keys)) / 2, y, body.width, &keys);
     }
 }
 

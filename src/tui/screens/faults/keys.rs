@@ -3,58 +3,57 @@
 use super::FaultsPane::{self, Active, Broker, Links};
 use super::update;
 use crate::key_binding::KeyBindingRequirement::Faults;
-use crate::key_binding::{KeyBinding, help_only_binding, hint_only_binding, key_binding};
+use crate::key_binding::{KeyBinding, help_only_binding, hint_only_binding, key_binding, label_if};
 use crate::keymap::{KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::model::Model;
 use crate::update::actions::open_help;
+use crate::update::changes::is_selected_broker_dead;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("h j k l", "link; broker; fault")
-        .with_hint(1, "hjkl", |model| hint_if_pane_focused(model, Links, "link")),
-    hint_only_binding("h l", 1, |model| hint_if_pane_focused(model, Broker, "other broker")),
-    hint_only_binding("j k", 1, |model| hint_if_pane_focused(model, Active, "fault")),
+        .with_hint(1, "h j k l", |model| label_if(is_focused(model, Links), "link")),
+    hint_only_binding("h l", 1, |model| label_if(is_focused(model, Broker), "other broker")),
     key_binding("Tab", "links, broker, faults", |model| update::cycle_pane(model, true)).with_hint(
         10,
         "Tab",
         |_| "next pane",
     ),
     key_binding("⇧Tab", "", |model| update::cycle_pane(model, false)),
-    key_binding("↵", "edit a link; undo a fault", update::open_selected).with_requirement(Faults).with_hint(
-        2,
-        "↵",
-        |model| match model.faults.pane {
-            Links => "edit",
-            Broker => "",
-            Active => "undo it",
-        },
-    ),
+    key_binding("↵", "edit a link; undo a fault", update::open_selected)
+        .with_requirement(Faults)
+        .with_hint(2, "↵", |model| match model.faults.pane {
+            Links => label_if(is_on_link(model), "edit"),
+            Broker => "actions",
+            Active => label_if(has_faults(model), "undo it"),
+        })
+        .in_menu_if(is_on_link),
     key_binding("e", "", update::edit_link_traffic).with_requirement(Faults).live_only(),
     key_binding("c", "cut one way", update::cut_one_way).with_requirement(Faults).live_only().with_hint(
         3,
         "c",
-        |model| hint_if_pane_focused(model, Links, "cut one way"),
+        |model| label_if(is_on_link(model), "cut one way"),
     ),
     key_binding("X", "cut both ways", update::cut_both_ways).with_requirement(Faults).live_only().with_hint(
         4,
         "X",
-        |model| hint_if_pane_focused(model, Links, "cut both"),
+        |model| label_if(is_on_link(model), "cut both"),
     ),
     key_binding("t", "delay", update::edit_link_delay)
         .with_requirement(Faults)
-        .with_hint(5, "t", |model| hint_if_pane_focused(model, Links, "delay")),
+        .with_hint(5, "t", |model| label_if(is_on_link(model), "delay")),
     key_binding("o", "lose messages", update::edit_link_loss)
         .with_requirement(Faults)
-        .with_hint(6, "o", |model| hint_if_pane_focused(model, Links, "loss")),
-    KILL.with_hint(7, "K", |model| hint_if_pane_focused(model, Broker, "kill −9")),
+        .with_hint(6, "o", |model| label_if(is_on_link(model), "loss")),
+    KILL.with_hint(7, "K", |model| label_if(is_focused(model, Broker) && !is_selected_broker_dead(model), "kill −9")),
     POWER_LOSS,
     SUSPEND,
-    RESTART,
+    RESTART.with_hint(7, "R", |model| label_if(is_focused(model, Broker) && is_selected_broker_dead(model), "start")),
     key_binding("W", "slow its disk", update::open_slow_disk_form)
         .with_requirement(Faults)
         .with_commands(&["disk slow"])
         .live_only()
-        .with_hint(8, "W", |model| hint_if_pane_focused(model, Broker, "slow disk")),
+        .with_hint(8, "W", |model| label_if(is_focused(model, Broker), "slow disk")),
     key_binding("F", "fill its disk, heal it", update::toggle_disk_full)
         .with_requirement(Faults)
         .with_commands(&["disk full"])
@@ -67,16 +66,23 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(Faults)
         .with_commands(&["clock skew"])
         .live_only(),
-    key_binding("x", "", update::open_actions).with_requirement(Faults).live_only(),
-    PRODUCE,
+    hint_only_binding("x", 8, |model| label_if(is_on_link(model), "actions")).with_requirement(Faults),
+    PRODUCE.in_menu_if(|_| false),
     NEW_TOPIC,
     key_binding("/", "search the help", open_help).overriding_global(),
-    hint_only_binding("u", 9, |_| "undo last").with_requirement(Faults),
-    hint_only_binding("H", 9, |_| "heal all").with_requirement(Faults),
-    key_binding("Esc", "", update::go_back).with_hint(11, "Esc", |_| "cluster"),
+    hint_only_binding("u", 9, |model| label_if(has_faults(model), "undo last")).with_requirement(Faults),
+    hint_only_binding("H", 9, |model| label_if(has_faults(model), "heal all")).with_requirement(Faults),
+    key_binding("Esc", "", update::go_back).with_hint(11, "Esc", |_| "back"),
 ];
 
-/// Returns the hint if `pane` has the focus, else an empty text.
-fn hint_if_pane_focused(model: &Model, pane: FaultsPane, word: &'static str) -> &'static str {
-    if model.faults.pane == pane { word } else { "" }
+fn is_focused(model: &Model, pane: FaultsPane) -> bool {
+    model.faults.pane == pane
+}
+
+fn is_on_link(model: &Model) -> bool {
+    is_focused(model, Links) && update::selected_link(model).is_some()
+}
+
+fn has_faults(model: &Model) -> bool {
+    !model.view.faults.is_empty()
 }

@@ -1,10 +1,11 @@
 //! The positions of the panels of the Faults screen. Drawing and clicks share them.
 
 use crate::layout::{ScreenLayout, WidthBreakpoint};
+use crate::widgets::panel::inside;
 use kafkarium_view::ClusterView;
-use ratatui::layout::Rect;
+use ratatui::layout::{Margin, Rect};
 
-/// The rows that the panel of a link needs, with its border.
+/// The rows that the panel of a link needs, with its title and a blank row.
 const LINK_ROWS: u16 = 8;
 
 /// The rows that the panel of a link needs with blank rows between its parts.
@@ -16,7 +17,7 @@ const BROKER_ROWS: u16 = 8 + 1 + 5 + 2;
 /// The areas of the panels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FaultsLayout {
-    /// The matrix, with its border if it has one.
+    /// The matrix, with a title if the panels are side by side.
     pub links: Rect,
     /// The selected link; without rows if there is no room.
     pub link: Rect,
@@ -24,8 +25,8 @@ pub(super) struct FaultsLayout {
     pub broker: Rect,
     /// The list of active faults.
     pub active: Rect,
-    /// Whether they have borders.
-    pub framed: bool,
+    /// Whether the broker and the faults are beside the links.
+    pub is_wide: bool,
 }
 
 impl FaultsLayout {
@@ -33,14 +34,12 @@ impl FaultsLayout {
         let body = frame.body;
         let ends = u16::try_from(view.nodes().count()).unwrap_or(u16::MAX).saturating_add(1);
         if frame.width < WidthBreakpoint::Medium {
-            let inside = Rect { x: body.x + 1, width: body.width.saturating_sub(2), ..body };
-            let links = Rect { height: (ends + 1).min(body.height.saturating_sub(9).max(3)), ..inside };
-            let link =
-                Rect { y: links.bottom(), height: 2.min(body.bottom().saturating_sub(links.bottom())), ..inside };
+            let links = Rect { height: (ends + 1).min(body.height.saturating_sub(9).max(3)), ..body };
+            let link = Rect { y: links.bottom(), height: 2.min(body.bottom().saturating_sub(links.bottom())), ..body };
             let rest = body.bottom().saturating_sub(link.bottom());
-            let broker = Rect { y: link.bottom(), height: rest.min((rest / 2).clamp(3, 5)), ..inside };
-            let active = Rect { y: broker.bottom(), height: rest - broker.height, ..inside };
-            return FaultsLayout { links, link, broker, active, framed: false };
+            let broker = Rect { y: link.bottom(), height: rest.min((rest / 2).clamp(3, 5)), ..body };
+            let active = Rect { y: broker.bottom(), height: rest - broker.height, ..body };
+            return FaultsLayout { links, link, broker, active, is_wide: false };
         }
         let right = (body.width / 3).clamp(40, 54);
         let left = Rect { width: body.width - right - 1, ..body };
@@ -56,14 +55,12 @@ impl FaultsLayout {
             .min((body.height * 2 / 3).max(body.height.saturating_sub(8)));
         let broker = Rect { height: upper, ..side };
         let active = Rect { y: broker.bottom(), height: side.height - upper, ..side };
-        FaultsLayout { links, link, broker, active, framed: true }
+        FaultsLayout { links, link, broker, active, is_wide: true }
     }
-}
 
-/// The inside of a panel.
-pub(super) fn inner_area(panels: FaultsLayout, area: Rect) -> Rect {
-    if !panels.framed {
-        return area;
+    /// The area of the matrix.
+    pub(super) fn matrix(self) -> Rect {
+        let area = if self.is_wide { inside(self.links) } else { self.links.inner(Margin::new(1, 0)) };
+        Rect { height: area.height.saturating_sub(self.is_wide.into()), ..area }
     }
-    Rect { x: area.x + 2, y: area.y + 1, width: area.width.saturating_sub(4), height: area.height.saturating_sub(2) }
 }

@@ -2,13 +2,15 @@
 //!
 //! Invariants: each fault has a position on a scale, with its value beside it. A value that is not counted is `–`.
 
-use super::layout::{FaultsLayout, inner_area};
+use super::FaultsPane;
+use super::layout::FaultsLayout;
 use super::matrix::{endpoint_name, is_down, selected_endpoints};
 use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::{format_bytes, format_count, format_duration, format_round_duration, pluralize};
 use crate::pen::{Pen, StyledText, styled, width};
 use crate::theme::ColorRole;
+use crate::widgets::panel::Panel;
 use kafkarium_command::values::{ByteRate, ByteSize, format_duration_arg};
 use kafkarium_faults::{CLIENTS, FaultKind, LinkFaults};
 use kafkarium_view::{BrokerId, ClusterView, LinkReplicationStats, NetworkLinkView};
@@ -24,7 +26,6 @@ const FASTEST_BYTES: u64 = 100_000_000;
 const DIRECTIONS_CELLS: u16 = 34;
 
 pub(super) fn draw_link_panel(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels: FaultsLayout) {
-    let theme = pen.theme;
     let Some((from, to)) = selected_endpoints(model) else { return };
     let shown = view.link_faults.as_ref().and_then(|faults| faults.link.as_ref());
     let shown = shown.filter(|link| link.ends == (from, to));
@@ -33,20 +34,10 @@ pub(super) fn draw_link_panel(pen: &mut Pen<'_>, model: &Model, view: &ClusterVi
     } else {
         format!("Link {} → {}", endpoint_name(from, false), endpoint_name(to, false))
     };
-    let title = [styled(name, theme.bold(ColorRole::Text))];
-    let keys = theme.styled_key_hint("↵", " edit");
-    if !panels.framed {
-        pen.draw_titled_rule(panels.link.x, panels.link.right(), panels.link.y, &title, &keys);
-        let area = Rect { y: panels.link.y + 1, height: 1, ..panels.link };
-        match shown {
-            Some(link) => draw_summary(pen, link, area),
-            None => draw_placeholder(pen, from == to, area),
-        }
-        return;
-    }
-    pen.draw_border(panels.link, theme.fg(ColorRole::Line), false, &title, if from == to { &[] } else { &keys });
-    let area = inner_area(panels, panels.link);
+    let is_editable = from != to && view.host.can.faults && model.faults.pane == FaultsPane::Links;
+    let area = Panel::new(name).with_keys(is_editable.then_some((glyphs::ENTER, "edit"))).draw(pen, panels.link);
     match shown {
+        Some(link) if !panels.is_wide => draw_summary(pen, link, area),
         Some(link) => draw_fault_sliders(pen, view, link, area),
         None => draw_placeholder(pen, from == to, area),
     }

@@ -12,8 +12,6 @@ mod view;
 
 pub(crate) use state::{FaultsPane, FaultsScreen};
 
-pub(crate) use update::open_save_lesson_form;
-
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use kafkarium_view::FaultsScreenDataRequest;
@@ -31,6 +29,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
         });
     },
     on_cluster_change: |model| model.faults = FaultsScreen::default(),
+    actions: update::actions,
     on_move: update::on_move,
     on_click: update::on_click,
     on_wheel: update::on_wheel,

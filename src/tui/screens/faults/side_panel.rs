@@ -1,19 +1,19 @@
 //! The right side of the Faults screen: the actions on a broker, their effects now, and the active faults.
 //!
-//! Invariants: unknown effects are named in the colour of a warning. A list that does not fit names the number of
-//! omitted items.
+//! Invariants: unknown effects are named in the colour of a warning.
 
 use super::FaultsPane;
 use super::matrix::fault_glyph;
+use super::update::ACTIVE;
 use crate::glyphs;
-use crate::keymap::key_for_command;
-use crate::list::scroll_offset_for;
+use crate::list::{Cell, Column, List, ListFocus};
 use crate::model::Model;
-use crate::numbers::{format_count, format_duration, pluralize};
+use crate::numbers::{format_count, format_duration};
 use crate::overlays::palette;
-use crate::pen::{Pen, styled, truncate_middle, width, wrap};
-use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::pen::{Pen, styled, width, wrap};
+use crate::theme::ColorRole;
 use crate::update::changes;
+use crate::widgets::panel::Panel;
 use kafkarium_command::{Command, DiskFaultCommand, parse_line};
 use kafkarium_view::{
     ActiveFault, BrokerId, BrokerState, ClusterView, CommandEffectSeverity, CommandForecastItem, FaultKind,
@@ -79,6 +79,9 @@ pub(super) fn draw_broker_actions(pen: &mut Pen<'_>, model: &Model, view: &Clust
         pen.draw_text(area.x + KEY_CELLS, y, LABEL_CELLS, word, style);
         let x = area.x + KEY_CELLS + LABEL_CELLS;
         pen.draw_text(x, y, area.right().saturating_sub(x), &note, theme.fg(ColorRole::Dim));
+        if !is_disabled {
+            pen.record_key(Rect { y, height: 1, ..area }, key);
+        }
         y += 1 + u16::from(is_spacious && at == 3);
     }
     y += u16::from(is_spacious);
@@ -109,15 +112,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
         pen.draw_paragraph(area, area.y + 1, text, theme.fg(ColorRole::Dim));
         return;
     };
-    let confirm_key = model.pending_confirm.as_ref().and_then(|_| {
-        let words = |count: usize| line.split(' ').take(count).collect::<Vec<_>>().join(" ");
-        key_for_command(&words(2)).or_else(|| key_for_command(&words(1)))
-    });
-    let keys = match confirm_key {
-        Some(key) => vec![styled(key, theme.bold(ColorRole::Focus)), styled(" does it", theme.fg(ColorRole::Dim))],
-        None => Vec::new(),
-    };
-    pen.draw_heading(area, area.y, forecast_title(&line), &keys);
+    pen.draw_heading(area, area.y, forecast_title(&line), &[]);
     let outlook = view.link_faults.as_ref().and_then(|faults| faults.impact.as_ref());
     let mut y = area.y + 1;
     let Some(outlook) = outlook.filter(|outlook| outlook.line == line) else {
@@ -217,75 +212,39 @@ fn draw_impact_item(pen: &mut Pen<'_>, point: &CommandForecastItem, area: Rect) 
     y.max(area.y + 1)
 }
 
-/// The selected fault of the list.
-pub(super) fn selected_fault<'a>(model: &Model, view: &'a ClusterView) -> Option<&'a ActiveFault> {
-    view.faults.get(model.faults.active.selected_index_in(view.faults.iter().map(|fault| &fault.ids)))
-}
-
-/// The first visible fault, and the number of visible ones: the selected one is among them.
-pub(super) fn visible_fault_range(model: &Model, view: &ClusterView, rows: u16) -> (usize, usize) {
-    let all = view.faults.len();
-    let rows = usize::from(rows);
-    if all <= rows {
-        return (0, all);
-    }
-    let shown = rows.saturating_sub(1).max(1);
-    let index = model.faults.active.selected_index_in(view.faults.iter().map(|fault| &fault.ids));
-    (scroll_offset_for(0, index, shown), shown)
-}
-
 /// The active faults, the newest first.
+pub(super) fn fault_list<'a>(model: &'a Model, view: &'a ClusterView) -> List<'a, &'a ActiveFault> {
+    let columns = vec![
+        Column::name("", |fault: &&'a ActiveFault| {
+            let (glyph, role) = fault_glyph(fault.kind.glyph());
+            Cell::new(&*fault.text, ColorRole::Text).with_glyph(glyph, role)
+        }),
+        Column::number("", |fault: &&ActiveFault| {
+            Cell::new(format!("{} ago", format_duration(view.at_ms.saturating_sub(fault.since_ms))), ColorRole::Dim)
+        })
+        .priority(1),
+    ];
+    List::new(columns, &view.faults).arranged(&model.faults.active, |fault| fault.ids.clone())
+}
+
 pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
-    let theme = *pen.theme;
-    if view.faults.is_empty() {
-        pen.draw_text(area.x, area.y, area.width, "none: everything works", theme.fg(ColorRole::Dim));
-        return;
-    }
-    let (skip, shown) = visible_fault_range(model, view, area.height);
-    let chosen =
-        selected_fault(model, view).filter(|_| model.faults.pane == FaultsPane::Active).map(|fault| &fault.ids);
-    let mut y = area.y;
-    for fault in view.faults.iter().skip(skip).take(shown) {
-        if chosen == Some(&fault.ids) {
-            let left = area.x.saturating_sub(1);
-            pen.set_background(
-                Rect { x: left, y, width: area.right() - left, height: 1 },
-                ThemeBackgroundRole::Selection,
-            );
-            pen.draw_text(left, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
-        }
-        let (glyph, role) = fault_glyph(fault.kind.glyph());
-        pen.draw_text(area.x, y, 2, glyph, theme.bold(role));
-        let ago = format!("{} ago", format_duration(view.at_ms.saturating_sub(fault.since_ms)));
-        let until = pen.draw_text_right(area.x + 2, area.right(), y, &ago, theme.fg(ColorRole::Dim));
-        let cells = until.saturating_sub(area.x + 3);
-        pen.draw_text(area.x + 2, y, cells, &truncate_middle(&fault.text, cells), theme.fg(ColorRole::Text));
-        y += 1;
-    }
-    let hidden = view.faults.len() - shown;
-    if hidden > 0 && y < area.bottom() {
-        pen.draw_text(
-            area.x,
-            y,
-            area.width,
-            &format!("and {}", pluralize(hidden as u64, "more fault")),
-            theme.fg(ColorRole::Dim),
-        );
-        return;
-    }
-    if y + 2 < area.bottom() {
-        let keys = [
-            styled("Save what was done as a demo: ", theme.fg(ColorRole::Dim)),
-            styled(":save", theme.bold(ColorRole::Focus)),
-        ];
-        pen.draw_styled(area.x, y + 1, area.width, &keys);
+    let theme = pen.theme;
+    let keys =
+        [("u", "undo"), ("H", "heal all")].into_iter().filter(|_| view.host.can.faults && !view.faults.is_empty());
+    let list = fault_list(model, view)
+        .interactive(&ACTIVE, ListFocus::focused_or(model.faults.pane == FaultsPane::Active, ListFocus::Unfocused))
+        .titled(Panel::new("Active faults").with_keys(keys))
+        .if_empty("none", ColorRole::Dim);
+    let y = area.y.saturating_add(list.full_height()).saturating_add(1);
+    list.draw(pen, area);
+
+    // The last row is for the whole text of a selected fault.
+    if !view.faults.is_empty() && y.saturating_add(2) < area.bottom() {
+        let dim = theme.fg(ColorRole::Dim);
+        let save = [styled("Save what was done as a demo: ", dim), styled(":save", theme.bold(ColorRole::Text))];
+        pen.draw_styled(area.x + 1, y, area.width - 2, &save);
         if let Some(world) = view.host.world {
-            let text = [
-                styled("Seed ", theme.fg(ColorRole::Dim)),
-                styled(world.seed.to_string(), theme.bold(ColorRole::Text)),
-                styled(" replays it exactly.", theme.fg(ColorRole::Dim)),
-            ];
-            pen.draw_styled(area.x, y + 2, area.width, &text);
+            pen.draw_text(area.x + 1, y + 1, area.width - 2, &format!("Seed {} replays it exactly.", world.seed), dim);
         }
     }
 }

@@ -4,23 +4,34 @@
 //! language.
 
 use super::FaultsPane;
-use super::matrix::{link_endpoints, selected_endpoints};
-use super::side_panel::broker_fault;
-use super::view::{FaultsClickTarget, active_faults, hit_test};
+use super::layout::FaultsLayout;
+use super::matrix::{LinkMatrixLayout, link_endpoints, selected_endpoints};
+use super::side_panel::{broker_fault, fault_list};
 use crate::layout::ScreenLayout;
-use crate::list::SelectionMove;
+use crate::list::input::move_in_focused;
+use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::Dialog;
-use crate::overlays::fault_form::{CommandForm, CommandFormKind};
+use crate::overlays::forms::broker_fault::{BrokerFault, broker_fault_form};
+use crate::overlays::forms::link::link_form;
+use crate::overlays::menu::{Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::{MouseClick, MouseWheel};
-use crate::update::actions::dismiss_notices;
+use crate::update::actions::{dismiss_notices, open_form};
 use crate::update::changes;
 use kafkarium_command::values::format_link_end;
 use kafkarium_faults::CLIENTS;
 use kafkarium_view::{BrokerCard, BrokerId, FaultKind};
-use std::sync::Arc;
+
+pub(super) static ACTIVE: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.faults.active),
+    select: |model, index| {
+        let ids = fault_list(model, &model.view).keys(|fault| fault.ids.clone());
+        model.faults.active.select_among(ids, index);
+        model.faults.pane = FaultsPane::Active;
+        Vec::new()
+    },
+};
 
 /// The next pane, or the one before.
 pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
@@ -46,18 +57,18 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.faults.pane {
         FaultsPane::Links => edit_link_traffic(model),
-        FaultsPane::Broker => open_broker_menu(model),
-        FaultsPane::Active => open_fault_menu(model),
+        FaultsPane::Broker | FaultsPane::Active => changes::open_actions(model),
     }
 }
 
-/// Opens all actions on the selected item.
-pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
-    match model.faults.pane {
-        FaultsPane::Links => open_link_menu(model),
-        FaultsPane::Broker => open_broker_menu(model),
-        FaultsPane::Active => open_fault_menu(model),
-    }
+/// The commands on the selected link, broker or fault.
+pub(super) fn actions(model: &Model) -> Actions {
+    let actions = match model.faults.pane {
+        FaultsPane::Links => link_actions(model),
+        FaultsPane::Broker => broker_actions(model),
+        FaultsPane::Active => fault_actions(model),
+    };
+    actions.unwrap_or_default()
 }
 
 /// The broker for the keys of brokers.
@@ -66,23 +77,26 @@ fn selected_broker(model: &Model) -> Option<BrokerCard> {
 }
 
 /// The selected link, if its ends differ.
-fn selected_link(model: &Model) -> Option<(BrokerId, BrokerId)> {
+pub(super) fn selected_link(model: &Model) -> Option<(BrokerId, BrokerId)> {
     selected_endpoints(model).filter(|(from, to)| from != to && model.view.host.can.faults)
 }
 
-/// Cuts the link from its sender to its receiver.
+/// Cuts the link from its sender to its receiver. The key consumes on other screens, so its first press shows the effect.
 pub(super) fn cut_one_way(model: &mut Model) -> Vec<Cmd> {
-    cut_link(model, " to ")
+    match cut_command(model, " to ") {
+        Some(line) => changes::preview_or_run(model, "c", line, true),
+        None => Vec::new(),
+    }
 }
 
 /// Cuts the link both ways.
 pub(super) fn cut_both_ways(model: &mut Model) -> Vec<Cmd> {
-    cut_link(model, " ")
+    Vec::from_iter(cut_command(model, " ").map(Cmd::Run))
 }
 
-fn cut_link(model: &Model, between: &str) -> Vec<Cmd> {
-    let Some((from, to)) = selected_link(model) else { return Vec::new() };
-    vec![Cmd::Run(format!("link cut {}{between}{}", format_link_end(from), format_link_end(to)))]
+fn cut_command(model: &Model, between: &str) -> Option<String> {
+    let (from, to) = selected_link(model)?;
+    Some(format!("link cut {}{between}{}", format_link_end(from), format_link_end(to)))
 }
 
 /// Opens the form for the faults of the selected link, at its traffic.
@@ -102,129 +116,99 @@ pub(super) fn edit_link_loss(model: &mut Model) -> Vec<Cmd> {
 
 fn open_link_fault_form(model: &mut Model, label: &str) -> Vec<Cmd> {
     let Some((from, to)) = selected_link(model) else { return Vec::new() };
-    let form = CommandForm::new(CommandFormKind::Link(from, to), &model.view).with_focus(label);
-    changes::open_command_form(model, form)
+    open_form(model, link_form(from, to, &model.view).with_focus(label))
 }
 
 /// Opens the form for a slow disk.
 pub(super) fn open_slow_disk_form(model: &mut Model) -> Vec<Cmd> {
-    open_broker_fault_form(model, CommandFormKind::SlowDisk)
+    open_broker_fault_form(model, BrokerFault::SlowDisk)
 }
 
 /// Opens the form for a damaged log.
 pub(super) fn open_corrupt_log_form(model: &mut Model) -> Vec<Cmd> {
-    open_broker_fault_form(model, CommandFormKind::Corrupt)
+    open_broker_fault_form(model, BrokerFault::Corruption)
 }
 
 /// Opens the form for a skewed clock.
 pub(super) fn open_clock_skew_form(model: &mut Model) -> Vec<Cmd> {
-    open_broker_fault_form(model, CommandFormKind::Skew)
+    open_broker_fault_form(model, BrokerFault::ClockSkew)
 }
 
-fn open_broker_fault_form(model: &mut Model, subject: fn(BrokerId) -> CommandFormKind) -> Vec<Cmd> {
+fn open_broker_fault_form(model: &mut Model, fault: BrokerFault) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
-    let form = CommandForm::new(subject(card.id), &model.view);
-    changes::open_command_form(model, form)
+    open_form(model, broker_fault_form(fault, card.id))
 }
 
-/// Fills a disk after the effect was shown, or heals a full one.
+/// Fills a disk, after a preview if that is severe, or heals a full one.
 pub(super) fn toggle_disk_full(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     if let Some(full) = broker_fault(&model.view, card.id, FaultKind::DiskFull) {
         return vec![Cmd::Run(full.undo.clone())];
     }
-    let line = format!("disk full {}", card.id);
-    if model.pending_confirm.as_ref().is_some_and(|pending| pending.forecast.line == line) {
-        model.pending_confirm = None;
-        return vec![Cmd::Run(line)];
-    }
-    model.pending_change = Some(line.clone());
-    vec![Cmd::RequestForecast(line)]
+    changes::preview_or_run(model, "F", format!("disk full {}", card.id), false)
 }
 
-/// All actions on the selected link.
-fn open_link_menu(model: &mut Model) -> Vec<Cmd> {
-    let Some((from, to)) = selected_link(model) else { return Vec::new() };
+fn link_actions(model: &Model) -> Option<Actions> {
+    let (from, to) = selected_link(model)?;
     let from = format_link_end(from);
     let to = format_link_end(to);
     let way = format!("{from} to {to}");
     let both = format!("{from} {to}");
     let items = vec![
-        changes::new_menu_item('c', "cut one way", "the way back works", format!("link cut {way}")),
-        changes::new_menu_item('X', "cut both ways", "silence until healed", format!("link cut {both}")),
-        changes::new_menu_item(
-            't',
-            "delay",
-            "120 ms later, up to 40 more",
-            format!("link delay {way} 120ms --jitter 40ms"),
-        ),
-        changes::new_menu_item('o', "lose", "5 of 100 messages", format!("link lose {way} 5%")),
-        changes::new_menu_item('n', "narrow", "64 KiB a second", format!("link throttle {way} 64KiB/s")),
-        changes::new_menu_item('d', "hold", "kept until released", format!("link hold {way}")),
-        changes::new_menu_item('r', "release", "delivers what is held", format!("link release {way}")),
-        changes::new_menu_item('e', "heal", "both ways", format!("link heal {both}")),
+        MenuItem::command('c', "cut one way", "the way back works", format!("link cut {way}")),
+        MenuItem::command('X', "cut both ways", "silence until healed", format!("link cut {both}")),
+        MenuItem::command('t', "delay", "120 ms later, up to 40 more", format!("link delay {way} 120ms --jitter 40ms")),
+        MenuItem::command('o', "lose", "5 of 100 messages", format!("link lose {way} 5%")),
+        MenuItem::command('n', "narrow", "64 KiB a second", format!("link throttle {way} 64KiB/s")),
+        MenuItem::command('d', "hold", "kept until released", format!("link hold {way}")),
+        MenuItem::command('r', "release", "delivers what is held", format!("link release {way}")),
+        MenuItem::command('e', "heal", "both ways", format!("link heal {both}")),
     ];
-    changes::open_menu(model, format!("Link {from} → {to}"), items)
+    Some(Actions { title: format!("Link {from} → {to}"), items })
 }
 
-/// All actions on the broker.
-fn open_broker_menu(model: &mut Model) -> Vec<Cmd> {
-    let Some(card) = selected_broker(model) else { return Vec::new() };
+fn broker_actions(model: &Model) -> Option<Actions> {
+    let card = selected_broker(model)?;
     let id = card.id;
     let mut items = changes::broker_menu_items(&model.view, &card);
     if !card.state.is_dead() {
         items.extend([
-            changes::new_menu_item('W', "slow disk", "each write +200 ms", format!("disk slow {id} 200ms")),
-            changes::new_menu_item('F', "disk full", "appends fail", format!("disk full {id}")),
-            changes::new_menu_item('E', "disk fails", "reads and writes fail", format!("disk fail {id}")),
+            MenuItem::command('W', "slow disk", "each write +200 ms", format!("disk slow {id} 200ms")),
+            MenuItem::command('F', "disk full", "appends fail", format!("disk full {id}")),
+            MenuItem::command('E', "disk fails", "reads and writes fail", format!("disk fail {id}")),
         ]);
     }
     items.extend([
-        changes::new_menu_item('C', "corrupt tail", "flips a byte at the end", format!("disk corrupt {id}")),
-        changes::new_menu_item('T', "clock ahead", "+5 s", format!("clock skew {id} +5s")),
-        changes::new_menu_item('B', "clock behind", "-5 s", format!("clock skew {id} -5s")),
+        MenuItem::command('C', "corrupt tail", "flips a byte at the end", format!("disk corrupt {id}")),
+        MenuItem::command('T', "clock ahead", "+5 s", format!("clock skew {id} +5s")),
+        MenuItem::command('B', "clock behind", "-5 s", format!("clock skew {id} -5s")),
     ]);
-    changes::open_menu(model, format!("Broker {id}"), items)
+    Some(Actions { title: format!("Broker {id}"), items })
 }
 
-fn open_fault_menu(model: &mut Model) -> Vec<Cmd> {
-    let view = Arc::clone(&model.view);
-    let Some(fault) = active_faults(model, &view).filter(|_| view.host.can.faults) else { return Vec::new() };
-    let item = |key, text: &str, note: &str, line: &str| changes::new_menu_item(key, text, note, line.to_owned());
+fn fault_actions(model: &Model) -> Option<Actions> {
+    let fault = *fault_list(model, &model.view).selected_row().filter(|_| model.view.host.can.faults)?;
+    let item = |key, text: &str, note: &str, line: &str| MenuItem::command(key, text, note, line.to_owned());
     let items = vec![
         item('e', "undo this one", &fault.undo, &fault.undo),
         item('u', "undo the last", "whatever was done last", "undo"),
         item('H', "heal all", "brokers that are down are started", "heal"),
         item('s', "save as a demo", "the commands since the last heal", "save"),
     ];
-    changes::open_menu(model, fault.text.clone(), items)
-}
-
-/// Opens the form that saves the latest commands as a lesson.
-pub(crate) fn open_save_lesson_form(model: &mut Model) {
-    let form = CommandForm::new(CommandFormKind::Save, &model.view);
-    model.overlays.push(Dialog::Fault(Box::new(form)));
+    Some(Actions { title: fault.text.clone(), items })
 }
 
 /// A key of movement: along the links, the brokers, or the faults.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    if matches!(to, SelectionMove::PageUp | SelectionMove::PageDown) {
-        return Vec::new();
-    }
     match model.faults.pane {
-        FaultsPane::Links => return move_link_selection(model, to),
+        FaultsPane::Active => move_in_focused(model, to),
+        _ if matches!(to, SelectionMove::PageUp | SelectionMove::PageDown) => Vec::new(),
+        FaultsPane::Links => move_link_selection(model, to),
         FaultsPane::Broker => {
-            return changes::select_adjacent_broker(
-                model,
-                matches!(to, SelectionMove::Right | SelectionMove::Down | SelectionMove::Last),
-            );
-        }
-        FaultsPane::Active => {
-            let view = Arc::clone(&model.view);
-            model.faults.active.move_selection_in(to, view.faults.iter().map(|fault| fault.ids.clone()).collect(), 1);
+            let to_next = matches!(to, SelectionMove::Right | SelectionMove::Down | SelectionMove::Last);
+            changes::select_adjacent_broker(model, to_next)
         }
     }
-    Vec::new()
 }
 
 /// Moves the selection. The keys of brokers act on the sender.
@@ -264,35 +248,30 @@ fn select_link_broker(model: &mut Model) -> Vec<Cmd> {
     changes::request_broker_forecast(model)
 }
 
-/// A click selects; a double click opens.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    let view = Arc::clone(&model.view);
-    let (pane, cmds) = match hit_test(model, &view, frame, click.at) {
-        FaultsClickTarget::Nothing => return None,
-        FaultsClickTarget::Link(from, to) => {
-            let is_other = selected_endpoints(model) != Some((from, to));
-            model.faults.from = Some(from);
-            model.faults.to = Some(to);
-            (FaultsPane::Links, if is_other { select_link_broker(model) } else { Vec::new() })
-        }
-        FaultsClickTarget::Fault(fault) => {
-            model.faults.active.selected = Some(fault);
-            (FaultsPane::Active, Vec::new())
-        }
-        FaultsClickTarget::Pane(pane) => (pane, Vec::new()),
-    };
-    model.faults.pane = pane;
-    Some(if click.is_double { open_selected(model) } else { cmds })
+/// The pane of links or of the broker, if a cell is in it.
+fn pane_at(panels: FaultsLayout, at: (u16, u16)) -> Option<FaultsPane> {
+    let is_in_links = panels.links.union(panels.link).contains(at.into());
+    is_in_links.then_some(FaultsPane::Links).or(panels.broker.contains(at.into()).then_some(FaultsPane::Broker))
 }
 
-/// The wheel moves the list below it.
+/// A click selects; a double click opens.
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+    let panels = FaultsLayout::new(frame, &model.view);
+    model.faults.pane = pane_at(panels, click.at)?;
+    if click.is_double {
+        return Some(open_selected(model));
+    }
+
+    let link = LinkMatrixLayout::new(model, &model.view, panels.matrix()).link_at(click.at.0, click.at.1);
+    let Some((from, to)) = link.filter(|_| link != selected_endpoints(model)) else { return Some(Vec::new()) };
+    model.faults.from = Some(from);
+    model.faults.to = Some(to);
+    Some(select_link_broker(model))
+}
+
+/// The wheel moves the selection of the pane below it.
 pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel) -> Vec<Cmd> {
-    let view = Arc::clone(&model.view);
-    model.faults.pane = match hit_test(model, &view, frame, wheel.at) {
-        FaultsClickTarget::Link(..) => FaultsPane::Links,
-        FaultsClickTarget::Fault(_) => FaultsPane::Active,
-        FaultsClickTarget::Pane(pane) => pane,
-        FaultsClickTarget::Nothing => return Vec::new(),
-    };
+    let Some(pane) = pane_at(FaultsLayout::new(frame, &model.view), wheel.at) else { return Vec::new() };
+    model.faults.pane = pane;
     on_move(model, wheel.to_selection_move())
 }

@@ -2,15 +2,14 @@
 //!
 //! Invariants: a value that the coordinator does not report is a dash. Partitions that do not fit are counted.
 
-use super::GroupsPane;
-use super::layout::{ACTIVITY_CELLS, AssignmentGridLayout};
-use super::partitions::format_time_lag;
+use super::partitions::offset_columns;
 use super::paused::{is_evicted, is_paused};
 use crate::glyphs;
-use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
-use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
-use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::list::{Cell, Column, List};
+use crate::numbers::{UNKNOWN, format_count, format_duration, pluralize};
+use crate::pen::{Pen, truncate_middle};
+use crate::theme::ColorRole;
+use crate::widgets::panel::Panel;
 use kafkarium_view::{ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, labeled_client_metrics};
 use ratatui::layout::Rect;
 
@@ -22,11 +21,12 @@ pub(super) fn draw_member_details(
     view: &ClusterView,
     group: &GroupDetail,
     member: &GroupMember,
-    area: Rect,
+    panel: Rect,
 ) {
+    let area = Panel::new(member.label()).with_keys([("Esc", "close")]).draw(pen, panel);
     let fields = member_properties(view, group, member);
-    // Two columns where two fit.
-    let columns = if area.width >= 90 { 2 } else { 1 };
+    // Two columns only where one would be too long, since they are narrower.
+    let columns = if area.width >= 140 || fields.len() >= usize::from(area.height) { 2 } else { 1 };
     let rows = u16::try_from(fields.len()).unwrap_or(u16::MAX).div_ceil(columns);
     let cells = area.width / columns;
     for (at, (word, text, role)) in (0..).zip(&fields) {
@@ -40,9 +40,7 @@ pub(super) fn draw_member_details(
         pen.draw_text(x + LABEL_CELLS, y, available, &truncate_middle(text, available), pen.theme.fg(*role));
     }
     let y = area.y + rows;
-    if y + 1 < area.bottom() {
-        draw_partitions(pen, group, member, Rect { y, height: area.bottom() - y, ..area });
-    }
+    draw_partitions(pen, group, member, Rect { y, height: area.bottom().saturating_sub(y), ..panel });
 }
 
 /// The known properties of the member, the most interesting first.
@@ -115,106 +113,22 @@ fn format_session_timeout(view: &ClusterView, member: &GroupMember) -> String {
 
 /// Its partitions with offsets and lag; those that it will give back or get have a word.
 fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember, area: Rect) {
-    let theme = pen.theme;
-    let is_assigned =
-        |one: &&GroupPartitionView| member.owns.contains(&one.name) || member.pending_assignment.contains(&one.name);
-    let rows: Vec<&GroupPartitionView> = group.partitions.iter().filter(is_assigned).collect();
-    let read = rows.iter().filter(|one| member.owns.contains(&one.name));
-    let behind: u64 = read.filter_map(|one| one.lag()).sum();
-    let title = format!("Reads {}, lag {}", pluralize(member.owns.len() as u64, "partition"), format_count(behind));
-    pen.draw_heading(area, area.y, title, &[]);
-    let names = rows.iter().map(|one| width(&one.name.to_string())).max().unwrap_or(9).clamp(9, 28);
-    let head = ["COMMITTED", "END", "LAG", "BEHIND BY"];
-    let available = usize::from(area.height.saturating_sub(2));
-    let y = area.y + 1;
-    pen.draw_text(area.x, y, names, "PARTITION", theme.fg(ColorRole::Faint));
-    let end = |column: u16| area.x + names + (column + 1) * 12;
-    for (column, word) in (0..).zip(head) {
-        pen.draw_text_right(end(column) - 11, end(column), y, word, theme.fg(ColorRole::Faint));
-    }
-    for (at, one) in (0..).zip(rows.iter().take(available)) {
-        let y = y + 1 + at;
-        if rows.len() > available && usize::from(at) + 1 == available {
-            let more = format!("and {}", pluralize((rows.len() - usize::from(at)) as u64, "more partition"));
-            pen.draw_text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
-            break;
-        }
-        let name = one.name.to_string();
-        pen.draw_text(area.x, y, names, &truncate_partition_name(&name, names), theme.fg(ColorRole::Text));
-        let unknown = || UNKNOWN.to_owned();
-        let values = [
-            one.committed.map_or_else(unknown, format_offset),
-            one.end.map_or_else(unknown, format_offset),
-            one.lag().map_or_else(unknown, format_count),
-            format_time_lag(one),
-        ];
-        for (column, text) in (0..).zip(values) {
-            pen.draw_text_right(end(column) - 11, end(column), y, &text, theme.fg(ColorRole::Text));
-        }
-        let (word, role) = if member.revoking.contains(&one.name) {
-            ("gives it back".to_owned(), ColorRole::Lag)
-        } else if member.pending_assignment.contains(&one.name) {
-            ("will read it".to_owned(), ColorRole::Lag)
-        } else if let Some(follower) = one.follower {
-            (format!("from broker {follower}, in its rack"), ColorRole::Dim)
-        } else {
-            (String::new(), ColorRole::Dim)
-        };
-        pen.draw_text(end(3) + 2, y, area.right().saturating_sub(end(3) + 2), &word, theme.fg(role));
-    }
-}
+    let owns = |partition: &&GroupPartitionView| member.owns.contains(&partition.name);
+    let lag: u64 = group.partitions.iter().filter(owns).filter_map(GroupPartitionView::lag).sum();
+    let title = format!("Reads {}, lag {}", pluralize(member.owns.len() as u64, "partition"), format_count(lag));
 
-/// Draws a row for each member that fits, with its name and activity. `draw_marks` draws its assignment in a row.
-pub(super) fn draw_member_rows(
-    pen: &mut Pen<'_>,
-    model: &Model,
-    view: &ClusterView,
-    group: &GroupDetail,
-    grid: AssignmentGridLayout,
-    area: Rect,
-    draw_marks: impl Fn(&mut Pen<'_>, &GroupMember, u16),
-) {
-    let theme = pen.theme;
-    let rows = usize::from(area.height);
-    let selected = model.groups.selected_member_index(group);
-    let count = model.groups.member_rows(group).count();
-    let first = AssignmentGridLayout::first_visible_member(rows, selected, count);
-    for (y, (at, member)) in (area.y..).zip(model.groups.member_rows(group).enumerate().skip(first).take(rows)) {
-        if at + 1 - first == rows && at + 1 < count {
-            let more = format!("and {}", pluralize((count - at) as u64, "more member"));
-            pen.draw_text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
-            break;
-        }
-        if at == selected && model.groups.pane == GroupsPane::Members {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Raised);
-        }
-        let label = member.label();
-        pen.draw_text(
-            area.x,
-            y,
-            grid.name_cells,
-            &truncate_middle(&label, grid.name_cells),
-            theme.bold(ColorRole::Client),
-        );
-        if let Some(activity_x) = grid.activity_x {
-            let (glyph, role, word) = member_activity(view, group, member);
-            let at = pen.draw_text(activity_x, y, 2, &format!("{glyph} "), theme.fg(role));
-            let role = if role == ColorRole::Sync { ColorRole::Dim } else { role };
-            pen.draw_text(at, y, ACTIVITY_CELLS - 3, &word, theme.fg(role));
-        }
-        let note = match (at >= group.members.len(), grid.activity_x) {
-            (true, Some(_)) => "evicted from the group".to_owned(),
-            (true, None) => format!("{} paused, evicted from the group", glyphs::HALTED),
-            (false, None) if is_paused(view, group, member) => {
-                format!("{} paused, still has {}", glyphs::HALTED, pluralize(member.owns.len() as u64, "partition"))
-            }
-            (false, _) => {
-                draw_marks(pen, member, y);
-                continue;
-            }
-        };
-        pen.draw_text(grid.x, y, area.right().saturating_sub(grid.x), &note, theme.fg(ColorRole::Lag));
-    }
+    let mut columns = offset_columns();
+    columns.push(Column::word("", |partition: &&GroupPartitionView| match partition.follower {
+        _ if member.revoking.contains(&partition.name) => Cell::new("gives it back", ColorRole::Lag),
+        _ if member.pending_assignment.contains(&partition.name) => Cell::new("will read it", ColorRole::Lag),
+        Some(follower) => Cell::new(format!("from broker {follower}, in its rack"), ColorRole::Dim),
+        None => Cell::new("", ColorRole::Dim),
+    }));
+    let rows = group
+        .partitions
+        .iter()
+        .filter(|partition| owns(partition) || member.pending_assignment.contains(&partition.name));
+    List::new(columns, rows).titled(Panel::new(title)).draw(pen, area);
 }
 
 /// The activity of a member: symbol, role, and words with the time since its last request.

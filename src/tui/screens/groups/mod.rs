@@ -1,24 +1,26 @@
 //! The Groups screen: consumer groups, their partitions and lag.
 
+mod assignment;
 pub(crate) mod headline;
 mod help;
 mod keys;
-mod layout;
 mod member;
 mod partitions;
 mod paused;
+mod rebalances;
 mod share_group;
 mod state;
-mod tasks;
 mod transactions;
 mod update;
 mod view;
 
 pub use state::{GroupsPane, GroupsScreen};
+pub(crate) use update::selected_topic;
 pub(crate) use view::state_glyph;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
+use crate::layout::TimelineHeight;
 use crate::screen::Screen;
 use kafkarium_view::GroupsViewParameters;
 
@@ -28,12 +30,17 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     tab: key_binding("4", "consumer groups", |model| super::show_screen(model, Screen::Groups)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
+    timeline_height: TimelineHeight::Less,
     request: |model, want| {
-        let GroupsScreen { list, by_lag, .. } = &model.groups;
+        let GroupsScreen { list, pane, .. } = &model.groups;
+        let total = model.view.groups.as_ref().map_or(0, |groups| groups.total);
+        let (by_lag, is_reversed) = view::host_order(list.order.as_ref());
         want.groups = Some(GroupsViewParameters {
-            filter: list.active_filter().to_owned(),
-            by_lag: *by_lag,
-            first_row: list.first,
+            filter: list.filter.clone(),
+            by_lag,
+            is_reversed,
+            lists_all_transactions: *pane == GroupsPane::Transactions,
+            first_row: list.window_start(want.row_count, total),
             row_count: want.row_count,
             selected: list.selected.clone(),
             spark_samples: 24,
@@ -41,13 +48,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     },
     on_view: update::on_view,
     on_cluster_change: |model| model.groups = GroupsScreen::default(),
-    on_key: |model, key| model.groups.list.on_filter_key(key).then(Vec::new),
-    on_paste: |model, text| model.groups.list.on_filter_paste(text),
-    filter_prompt: view::filter_prompt,
-    on_move: update::on_move,
-    on_click: update::on_click,
-    on_wheel: update::on_wheel,
+    actions: update::actions,
     draw: view::draw,
-    draw_hints: view::draw_hints,
     ..super::DEFAULTS
 };

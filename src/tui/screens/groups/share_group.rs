@@ -11,16 +11,15 @@
 //! ```
 //! Invariant: a cell of the strip stands for several records, and shows the most common state.
 
-use super::layout;
-use super::layout::in_flight_ranges;
-use super::partitions::{GroupPartitionTable, name_width};
+use super::partitions::{PartitionColumn, lag_column, name_column};
 use crate::glyphs;
-use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
-use crate::pen::{Pen, StyledText, styled, truncate_middle};
+use crate::list::{Cell, Column, List};
+use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset};
+use crate::pen::{Pen, StyledText, styled};
 use crate::theme::ColorRole;
+use crate::widgets::panel::Panel;
 use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
-use kafkarium_view::{ClusterView, GroupDetail, SharePartitionView};
+use kafkarium_view::{ClusterView, GroupDetail, GroupPartitionView, PartitionName, SharePartitionView};
 use ratatui::layout::Rect;
 
 /// The states, in the order of the columns.
@@ -68,90 +67,67 @@ pub(super) fn legend(pen: &Pen<'_>) -> Vec<StyledText<'static>> {
     STATES.iter().flat_map(explained).chain(digits).collect()
 }
 
-/// Draws the rows.
-pub(super) fn draw_share_partitions(
-    pen: &mut Pen<'_>,
-    model: &Model,
-    view: &ClusterView,
-    group: &GroupDetail,
-    area: Rect,
-) {
-    if area.height < 2 {
-        return;
-    }
-    let rows = layout::partitions_by_lag(group);
-    let selected = layout::selected_partition_index(&model.groups, &rows);
-    let share = rows.get(selected).and_then(|one| group.shared.iter().find(|share| share.name == one.name));
-    let selection = share.map(|share| (share, in_flight_ranges(share))).filter(|(_, ranges)| !ranges.is_empty());
-    // The partitions come first.
-    let below = area.height.saturating_sub(1 + u16::try_from(rows.len()).unwrap_or(u16::MAX).max(3));
-    let Some((share, ranges)) = selection.filter(|_| below >= 3) else {
-        return draw_table(pen, model, group, area);
+fn share_of<'a>(group: &'a GroupDetail, name: &PartitionName) -> Option<&'a SharePartitionView> {
+    group.shared.iter().find(|share| share.name == *name)
+}
+
+/// The columns of the group's partitions.
+pub(super) fn columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
+    let count = |heading: &'static str, of: fn(&SharePartitionView) -> u64| {
+        Column::number(heading, move |partition: &&GroupPartitionView| {
+            Cell::number(share_of(group, &partition.name).map(of), format_count, ColorRole::Text)
+        })
     };
-    let below = below.min(u16::try_from(ranges.len()).unwrap_or(u16::MAX).saturating_add(2));
-    draw_table(pen, model, group, Rect { height: area.height - below, ..area });
-    let area = Rect { y: area.bottom() - below, height: below, ..area };
-    draw_in_flight_records(pen, view, group, (share, &ranges), area);
+
+    vec![
+        name_column().sortable(),
+        Column::number("START", |partition: &&GroupPartitionView| {
+            let start = share_of(group, &partition.name).map(|share| share.start).or(partition.committed);
+            Cell::number(start, format_offset, ColorRole::Text)
+        })
+        .priority(4),
+        Column::number("END", |partition: &&GroupPartitionView| {
+            Cell::number(share_of(group, &partition.name).map(|share| share.end), format_offset, ColorRole::Text)
+        })
+        .priority(6),
+        lag_column().sortable(),
+        count("AVAILABLE", |share| share.available).priority(3),
+        count("ACQUIRED", |share| share.acquired),
+        count("ACKNOWLEDGED", |share| share.acknowledged).priority(5),
+        count("ARCHIVED", |share| share.archived).priority(2),
+        Column::number("TRIES", |partition: &&GroupPartitionView| {
+            let most = share_of(group, &partition.name).and_then(|share| {
+                let deliveries = in_flight_ranges(share).map(|range| range.deliveries).max()?;
+                Some(format_delivery_count(deliveries, share))
+            });
+            Cell::new(most.unwrap_or_else(|| UNKNOWN.to_owned()), ColorRole::Text)
+        }),
+        Column::picture("RECORDS", (STRIP_MIN, STRIP_MAX), |pen, partition: &&GroupPartitionView, area| {
+            share_of(group, &partition.name).into_iter().for_each(|share| draw_strip(pen, share, area));
+        })
+        .preferring(STRIP_MIN)
+        .priority(1),
+    ]
 }
 
-/// The widths of the columns below the name.
-fn columns(is_wide: bool) -> &'static [(&'static str, u16)] {
-    match is_wide {
-        true => &[
-            ("START", 12),
-            ("END", 12),
-            ("AVAILABLE", 11),
-            ("ACQUIRED", 10),
-            ("ACKNOWLEDGED", 14),
-            ("ARCHIVED", 10),
-            ("TRIES", 8),
-        ],
-        false => &[("START", 9), ("AVAIL", 7), ("ACQ", 5), ("ACK", 6), ("ARCH", 6), ("TRIES", 7)],
+fn draw_strip(pen: &mut Pen<'_>, share: &SharePartitionView, area: Rect) {
+    for (x, (state, deliveries)) in (area.x..).zip(state_strip_cells(share, area.width)) {
+        let (glyph, role) = state_glyph(state);
+        let is_again = deliveries > 1 && state != ShareRecordState::Acknowledged;
+        let role = if is_again && state == ShareRecordState::Available { ColorRole::Lag } else { role };
+        let again = if deliveries > 9 { "+".to_owned() } else { deliveries.to_string() };
+        pen.draw_text(x, area.y, 1, if is_again { &again } else { glyph }, pen.theme.fg(role));
     }
 }
 
-fn draw_table(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: Rect) {
-    let theme = pen.theme;
-    let is_wide = area.width >= name_width(group) + 78;
-    let table = GroupPartitionTable::draw_header(pen, group, area, columns(is_wide));
-    let x = table.right_edge() + 2;
-    let strip = Rect { x, width: area.right().saturating_sub(x).min(STRIP_MAX), ..area };
-    if strip.width >= STRIP_MIN {
-        pen.draw_text(strip.x, area.y, strip.width, "RECORDS", theme.fg(ColorRole::Faint));
-    }
-    let rest = |count| format!("and {}", pluralize(count, "more partition"));
-    table.draw_rows(pen, model, rest, |pen, one, y| {
-        let share = group.shared.iter().find(|share| share.name == one.name);
-        let mut values = column_values(share, is_wide);
-        if let (None, Some(start)) = (share, one.committed) {
-            values[0] = format_offset(start);
-        }
-        for ((begin, end), value) in table.column_spans().zip(values) {
-            pen.draw_text_right(begin, end, y, &value, theme.fg(ColorRole::Text));
-        }
-        if let Some(share) = share.filter(|_| strip.width >= STRIP_MIN) {
-            for (at, (state, deliveries)) in (0..).zip(state_strip_cells(share, strip.width)) {
-                let (glyph, role) = state_glyph(state);
-                let is_again = deliveries > 1 && state != ShareRecordState::Acknowledged;
-                let role = if is_again && state == ShareRecordState::Available { ColorRole::Lag } else { role };
-                let again = if deliveries > 9 { "+".to_owned() } else { deliveries.to_string() };
-                pen.draw_text(strip.x + at, y, 1, if is_again { &again } else { glyph }, theme.fg(role));
-            }
-        }
-    });
-}
-
-/// The values of the columns.
-fn column_values(share: Option<&SharePartitionView>, is_wide: bool) -> Vec<String> {
-    let Some(one) = share else { return vec![UNKNOWN.to_owned(); columns(is_wide).len()] };
-    let mut values = vec![format_offset(one.start)];
-    if is_wide {
-        values.push(format_offset(one.end));
-    }
-    values.extend([one.available, one.acquired, one.acknowledged, one.archived].map(format_count));
-    let most = in_flight_ranges(one).into_iter().map(|range| range.deliveries).max();
-    values.push(most.map_or_else(|| UNKNOWN.to_owned(), |most| format_delivery_count(most, one)));
-    values
+/// The records that a member has, or that were delivered before.
+fn in_flight_ranges(share: &SharePartitionView) -> impl Iterator<Item = &ShareRecordRange> {
+    share.ranges.iter().filter(|range| match range.state {
+        ShareRecordState::Acquired => true,
+        ShareRecordState::Acknowledged => false,
+        // An offset that was never delivered has no record.
+        ShareRecordState::Available | ShareRecordState::Archived => range.deliveries > 0,
+    })
 }
 
 /// The number of deliveries, with the limit. Recordings of earlier versions have no limit.
@@ -159,50 +135,37 @@ fn format_delivery_count(deliveries: i16, range: &SharePartitionView) -> String 
     if range.delivery_limit > 0 { format!("{deliveries} of {}", range.delivery_limit) } else { deliveries.to_string() }
 }
 
-/// Records of one partition that members have, or that were delivered before.
-fn draw_in_flight_records(
-    pen: &mut Pen<'_>,
-    view: &ClusterView,
-    group: &GroupDetail,
-    (share, ranges): (&SharePartitionView, &[&ShareRecordRange]),
-    area: Rect,
-) {
-    let theme = pen.theme;
-    let title = format!("Delivered records of {}", share.name);
-    pen.draw_heading(area, area.y, title, &[]);
-    let at = [0, 22, 35, 44, 67].map(|x| area.x + x);
-    for (x, heading) in at.into_iter().zip(["OFFSETS", "STATE", "TRIES", "MEMBER", "LOCK"]) {
-        pen.draw_text(x, area.y + 1, area.right().saturating_sub(x), heading, theme.fg(ColorRole::Faint));
-    }
-    let available = usize::from(area.height - 2);
-    for (row, range) in ranges.iter().enumerate().take(available) {
-        let y = area.y + 2 + row as u16;
-        if row + 1 == available && ranges.len() > available {
-            let more = format!("and {} more", format_count((ranges.len() - row) as u64));
-            pen.draw_text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
-            break;
-        }
-        let offsets = match range.first == range.last {
-            true => format_offset(range.first),
-            false => format!("{} – {}", format_offset(range.first), format_offset(range.last)),
-        };
-        let (_, role) = state_glyph(range.state);
-        let member = range.member.as_ref().map(|id| {
+/// The records of a partition that members have, or that were delivered before; `None` if there are none.
+pub(super) fn delivered_list<'a>(
+    view: &'a ClusterView,
+    group: &'a GroupDetail,
+    partition: &PartitionName,
+) -> Option<List<'a, &'a ShareRecordRange>> {
+    let share = share_of(group, partition).filter(|share| in_flight_ranges(share).next().is_some())?;
+    let columns = vec![
+        Column::word("OFFSETS", |range: &&ShareRecordRange| {
+            let last =
+                if range.first == range.last { String::new() } else { format!(" – {}", format_offset(range.last)) };
+            Cell::new(format_offset(range.first) + &last, ColorRole::Text)
+        }),
+        Column::word("STATE", |range: &&ShareRecordRange| {
+            Cell::new(state_name(range.state), state_glyph(range.state).1)
+        }),
+        Column::number("TRIES", |range: &&ShareRecordRange| {
+            Cell::new(format_delivery_count(range.deliveries, share), ColorRole::Text)
+        }),
+        Column::name("MEMBER", |range: &&ShareRecordRange| {
+            let Some(id) = &range.member else { return Cell::new(UNKNOWN, ColorRole::Dim) };
             let known = group.members.iter().find(|member| member.id == *id);
-            known.map_or_else(|| id.to_string(), |member| member.label())
-        });
-        let left = range.until.map(|until| format_duration(until.as_millis().saturating_sub(view.at_ms)));
-        let cells = [
-            (offsets, ColorRole::Text),
-            (state_name(range.state).to_owned(), role),
-            (format_delivery_count(range.deliveries, share), ColorRole::Text),
-            (truncate_middle(member.as_deref().unwrap_or(UNKNOWN), 22).into_owned(), ColorRole::Client),
-            (left.unwrap_or_default(), ColorRole::Text),
-        ];
-        for (x, (text, role)) in at.into_iter().zip(cells) {
-            pen.draw_text(x, y, area.right().saturating_sub(x), &text, theme.fg(role));
-        }
-    }
+            Cell::new(known.map_or_else(|| id.to_string(), |member| member.label()), ColorRole::Client)
+        }),
+        Column::number("LOCK", |range: &&ShareRecordRange| {
+            let left = range.until.map(|until| format_duration(until.as_millis().saturating_sub(view.at_ms)));
+            Cell::new(left.unwrap_or_default(), ColorRole::Text)
+        })
+        .at_least(6),
+    ];
+    Some(List::new(columns, in_flight_ranges(share)).titled(Panel::new(format!("Delivered records of {partition}"))))
 }
 
 /// The most common state in each cell, and the most deliveries of a record in this state.
@@ -228,7 +191,6 @@ fn state_strip_cells(share: &SharePartitionView, width: u16) -> Vec<(ShareRecord
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_view::PartitionName;
 
     #[test]
     fn a_cell_shows_the_most_common_state_of_its_records() {
@@ -261,7 +223,7 @@ mod tests {
             state_strip_cells(&one, 99)[..10],
             [[(Acquired, 1); 5].as_slice(), &[(Acknowledged, 1); 2], &[(Archived, 5)], &[(Available, 2); 2]].concat()
         );
-        assert_eq!(in_flight_ranges(&one).len(), 3);
+        assert_eq!(in_flight_ranges(&one).count(), 3);
         assert!(state_strip_cells(&SharePartitionView { start: 20, ranges: Vec::new(), ..one }, 9).is_empty());
     }
 }

@@ -1,7 +1,7 @@
 //! The state of the Groups screen.
 
 use crate::list::ListState;
-use kafkarium_view::{GroupDetail, GroupMember, PartitionName};
+use kafkarium_view::{GroupMember, PartitionName};
 use std::sync::Arc;
 
 /// The pane that has the keyboard focus.
@@ -14,42 +14,48 @@ pub enum GroupsPane {
     Members,
     /// The lag table.
     Partitions,
+    Transactions,
 }
 
 /// The state of the Groups screen: the selected group, member and partition, and the focused pane.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct GroupsScreen {
     /// The groups.
     pub list: ListState<Arc<str>>,
-    /// The groups with the largest lag come first.
-    pub by_lag: bool,
     /// The pane that has the keyboard focus.
     pub pane: GroupsPane,
-    /// The members by their ids; if the selected one has left, the first is selected. A paused consumer is selected by
-    /// its client id, because it loses its member id.
+    /// The members by their ids. A paused consumer is selected by its client id, because it loses its member id.
     pub members: ListState<Arc<str>>,
     /// The details of the selected member are shown.
     pub is_member_open: bool,
-    /// The partitions of the group, the largest lag first.
+    /// The partitions of the group, at first with the largest lag at the top.
     pub partitions: ListState<PartitionName>,
+    /// The transactional ids.
+    pub transactions: ListState<Arc<str>>,
     /// The rows of the paused consumers that the view's group has evicted. Each view replaces them.
     pub evicted: Vec<GroupMember>,
 }
 
+impl Default for GroupsScreen {
+    fn default() -> GroupsScreen {
+        GroupsScreen {
+            list: ListState::sorted_by("GROUP", false),
+            pane: GroupsPane::List,
+            members: ListState::default(),
+            is_member_open: false,
+            partitions: ListState::sorted_by("LAG", true),
+            transactions: ListState::default(),
+            evicted: Vec::new(),
+        }
+    }
+}
+
 impl GroupsScreen {
-    /// The place of the selected member.
-    pub(crate) fn selected_member_index(&self, detail: &GroupDetail) -> usize {
-        let Some(selected) = &self.members.selected else { return 0 };
-        let by_id = self.member_rows(detail).position(|member| member.id == *selected);
-        by_id.or_else(|| self.member_rows(detail).position(|member| member.client == *selected)).unwrap_or(0)
-    }
-
-    pub(crate) fn selected_member<'a>(&'a self, detail: &'a GroupDetail) -> Option<&'a GroupMember> {
-        self.member_rows(detail).nth(self.selected_member_index(detail))
-    }
-
-    /// The members of the group, and then its evicted consumers.
-    pub(crate) fn member_rows<'a>(&'a self, detail: &'a GroupDetail) -> impl Iterator<Item = &'a GroupMember> {
-        detail.members.iter().chain(&self.evicted)
+    /// Forgets what was selected in the previous group.
+    pub(super) fn reset_details(&mut self) {
+        let GroupsScreen { members, partitions, .. } = GroupsScreen::default();
+        self.members = members;
+        self.partitions = partitions;
+        self.is_member_open = false;
     }
 }

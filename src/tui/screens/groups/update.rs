@@ -2,91 +2,122 @@
 //!
 //! Invariants: the selection is a name. A change is a line of the command language, shown before it runs.
 
-use super::layout::{GroupsClickTarget, hit_test, partitions_by_lag, selected_partition};
-use super::view::list_capacity;
-use super::{GroupsPane, GroupsScreen, paused};
+use super::assignment::member_list;
+use super::partitions::partition_list;
+use super::transactions::transaction_list;
+use super::{GroupsPane, paused};
 use crate::headline::sentence::HeadlineSeverity;
-use crate::layout::ScreenLayout;
-use crate::list::{SelectionMove, scroll_offset_for};
+use crate::list::ListSpec;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::{Dialog, group_reset::GroupResetForm};
+use crate::overlays::forms::group_reset::group_reset_form;
+use crate::overlays::menu::{Actions, MenuItem};
+use crate::pen::width;
 use crate::screen::Screen;
-use crate::screens::{MouseClick, MouseWheel, partition};
-use crate::update::actions::{dismiss_notices, open_palette, show_refusal, show_toast};
+use crate::screens::partition;
+use crate::update::actions::{dismiss_notices, open_form, show_refusal, show_toast};
 use crate::update::changes;
-use kafkarium_command::values::{RateTimeUnit, RecordRate};
-use kafkarium_command::{Command, ConsumeCommand, GroupCommand};
-use kafkarium_view::{GroupDetail, GroupMember, GroupsScreenData};
+use kafkarium_command::{Command, ConsumeCommand, GroupCommand, quote_word};
+use kafkarium_view::{GroupDetail, GroupMember, GroupPartitionView, GroupsScreenData, TransactionRow};
 use std::sync::Arc;
 
-/// A key of movement, in the list of the pane.
-pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    if !matches!(to, SelectionMove::Left | SelectionMove::Right) {
-        move_selection(model, model.groups.pane, to);
-    }
-    Vec::new()
-}
+pub(super) static GROUPS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.groups.list),
+    select: |model, index| {
+        let name = model.view.groups.as_ref().and_then(|groups| group_name_at(groups, index));
+        model.groups.list.select_index(index, name);
+        model.groups.pane = GroupsPane::List;
+        model.groups.reset_details();
+        Vec::new()
+    },
+};
 
-/// Moves the selection of a pane.
-fn move_selection(model: &mut Model, pane: GroupsPane, to: SelectionMove) {
-    let view = Arc::clone(&model.view);
-    let Some(groups) = &view.groups else { return };
-    let detail = groups.detail.as_deref();
-    match pane {
-        GroupsPane::List => {
-            let index = to.target_index(groups.selected_index, groups.total, visible_group_count(model));
-            select_group(model, groups, index);
-        }
-        GroupsPane::Members => {
-            select_shown_member(model);
-            let rows = detail.into_iter().flat_map(|group| model.groups.member_rows(group));
-            let ids = rows.map(|member| Arc::clone(&member.id)).collect();
-            model.groups.members.move_selection_in(to, ids, 10);
-        }
-        GroupsPane::Partitions => {
-            let names = detail.into_iter().flat_map(partitions_by_lag).map(|one| one.name.clone());
-            model.groups.partitions.move_selection_in(to, names.collect(), 10);
-        }
-    }
-}
+pub(super) static MEMBERS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.groups.members),
+    select: |model, index| {
+        let ids =
+            selected_group(model).map(|group| member_list(model, &model.view, group).keys(|it| Arc::clone(&it.id)));
+        model.groups.members.select_among(ids.unwrap_or_default(), index);
+        model.groups.pane = GroupsPane::Members;
+        Vec::new()
+    },
+};
 
-/// The number of visible groups.
-fn visible_group_count(model: &Model) -> usize {
-    model.layout().map_or(10, |frame| usize::from(list_capacity(frame))).max(1)
-}
+pub(super) static PARTITIONS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.groups.partitions),
+    select: |model, index| {
+        let names = selected_group(model).map(|group| partition_list(model, group).keys(|it| it.name.clone()));
+        model.groups.partitions.select_among(names.unwrap_or_default(), index);
+        model.groups.pane = GroupsPane::Partitions;
+        Vec::new()
+    },
+};
 
-fn select_group(model: &mut Model, groups: &GroupsScreenData, index: usize) {
-    let capacity = visible_group_count(model);
-    let name = group_name_at(groups, index);
-    let GroupsScreen { list, is_member_open, .. } = &mut model.groups;
-    list.select_index(index, name);
-    list.scroll_to_selection(groups.total, capacity, |_| true);
-    *is_member_open = false;
-}
+pub(super) static TRANSACTIONS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.groups.transactions),
+    select: |model, index| {
+        let ids =
+            model.view.groups.as_ref().map(|groups| transaction_list(model, groups).keys(|it| Arc::clone(&it.id)));
+        model.groups.transactions.select_among(ids.unwrap_or_default(), index);
+        model.groups.pane = GroupsPane::Transactions;
+        Vec::new()
+    },
+};
 
 /// The name of the group at an index, if the view has it.
 fn group_name_at(groups: &GroupsScreenData, index: usize) -> Option<Arc<str>> {
     groups.rows.get(index.checked_sub(groups.first_row)?).map(|row| Arc::clone(&row.name))
 }
 
-/// Opens the form that resets the group's offsets.
-pub(super) fn open_reset_offsets_form(model: &mut Model) -> Vec<Cmd> {
-    let Some(group) = selected_group_detail(model) else { return Vec::new() };
-    let form = GroupResetForm::new(&group.name, topics_by_lag(&model.groups, group));
-    let requests = vec![Cmd::RequestTopics(String::new())].into_iter().chain(form.request_preview()).collect();
-    model.overlays.push(Dialog::GroupReset(Box::new(form)));
-    requests
+pub(super) fn has_groups(model: &Model) -> bool {
+    model.view.groups.as_ref().is_some_and(|groups| groups.known > 0)
 }
 
-/// The topics that a group reads: that of the selected partition, then by lag.
-fn topics_by_lag(screen: &GroupsScreen, group: &GroupDetail) -> Vec<Arc<str>> {
-    let committed = partitions_by_lag(group).into_iter().map(|one| one.name.clone());
-    let shared = group.shared.iter().map(|one| one.name.clone());
-    let mut topics = Vec::new();
-    for name in selected_partition(screen, group).into_iter().chain(committed).chain(shared) {
+pub(super) fn selected_group(model: &Model) -> Option<&GroupDetail> {
+    model.view.groups.as_ref()?.detail.as_deref()
+}
+
+pub(super) fn selected_member(model: &Model) -> Option<&GroupMember> {
+    member_list(model, &model.view, selected_group(model)?).selected_row().copied()
+}
+
+/// The selected partition, at first the one with the largest lag.
+fn selected_partition(model: &Model) -> Option<&GroupPartitionView> {
+    partition_list(model, selected_group(model)?).selected_row().copied()
+}
+
+fn selected_transaction(model: &Model) -> Option<&TransactionRow> {
+    transaction_list(model, model.view.groups.as_ref()?).selected_row().copied()
+}
+
+/// The topic of the selected partition.
+pub(crate) fn selected_topic(model: &Model) -> Option<Arc<str>> {
+    selected_partition(model).map(|partition| Arc::clone(&partition.name.topic))
+}
+
+/// Opens the form that resets the group's offsets: in the selected partition if that has the focus, else in its topic.
+pub(super) fn open_reset_offsets_form(model: &mut Model) -> Vec<Cmd> {
+    let Some(group) = selected_group(model) else { return Vec::new() };
+    let topics = topics_of_group(model, group);
+    let target = match selected_partition(model) {
+        Some(partition) if model.groups.pane == GroupsPane::Partitions && !group.is_share_group() => {
+            partition.name.to_string()
+        }
+        _ => topics.first().map(ToString::to_string).unwrap_or_default(),
+    };
+
+    let form = group_reset_form(&group.name, topics, &target);
+    open_form(model, form)
+}
+
+/// The topics that a group reads, that of the selected partition first.
+fn topics_of_group(model: &Model, group: &GroupDetail) -> Vec<Arc<str>> {
+    let committed = group.partitions.iter().map(|partition| &partition.name);
+    let shared = group.shared.iter().map(|share| &share.name);
+    let mut topics = Vec::from_iter(selected_topic(model));
+    for name in committed.chain(shared) {
         if !topics.contains(&name.topic) {
-            topics.push(name.topic);
+            topics.push(Arc::clone(&name.topic));
         }
     }
     topics
@@ -94,9 +125,9 @@ fn topics_by_lag(screen: &GroupsScreen, group: &GroupDetail) -> Vec<Arc<str>> {
 
 /// Opens the Topics screen on the group's first topic, and names its others.
 pub(super) fn open_group_topics(model: &mut Model) -> Vec<Cmd> {
-    let Some(group) = selected_group_detail(model) else { return Vec::new() };
+    let Some(group) = selected_group(model) else { return Vec::new() };
     let name = Arc::clone(&group.name);
-    let topics = topics_by_lag(&model.groups, group);
+    let topics = topics_of_group(model, group);
     let Some(first) = topics.first() else { return show_refusal(model, &format!("{name} has read no topic yet.")) };
     model.topics.list.filter.clear();
     model.topics.list.select_item(Arc::clone(first));
@@ -107,91 +138,121 @@ pub(super) fn open_group_topics(model: &mut Model) -> Vec<Cmd> {
     model.records.take().map(|_| Cmd::CloseTail).into_iter().collect()
 }
 
-/// Opens the prompt with a command that deletes the group.
-pub(super) fn prompt_delete_group(model: &mut Model) -> Vec<Cmd> {
-    let command = selected_group_detail(model).map(|group| GroupCommand::Delete { name: group.name.to_string() });
-    command.map_or_else(Vec::new, |command| open_palette(model, &Command::Group(command).to_string()))
+fn delete_command(group: &GroupDetail) -> String {
+    Command::Group(GroupCommand::Delete { name: group.name.to_string() }).to_string()
 }
 
-/// Opens the actions on the selected member, or describes the group.
-pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
-    if model.groups.pane == GroupsPane::Members { open_member_menu(model) } else { run_describe_group(model) }
+fn describe_command(group: &GroupDetail) -> String {
+    Command::Group(GroupCommand::Describe { name: group.name.to_string() }).to_string()
 }
 
-pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
-    model.groups.list.start_filter_input();
-    Vec::new()
+fn transaction_command(verb: &str, transaction: &TransactionRow) -> String {
+    format!("transaction {verb} {}", quote_word(&transaction.id))
 }
 
-/// Sorts by name, or by lag.
-pub(super) fn toggle_sort(model: &mut Model) -> Vec<Cmd> {
-    model.groups.by_lag = !model.groups.by_lag;
-    model.groups.list.first = 0;
-    Vec::new()
+/// Deletes the selected group, after a confirmation.
+pub(super) fn delete_group(model: &mut Model) -> Vec<Cmd> {
+    Vec::from_iter(selected_group(model).map(delete_command).map(Cmd::Run))
 }
 
-fn run_describe_group(model: &Model) -> Vec<Cmd> {
-    let command = selected_group_detail(model).map(|group| GroupCommand::Describe { name: group.name.to_string() });
-    command.map(|command| Cmd::Submit(Command::Group(command).to_string())).into_iter().collect()
+pub(super) fn has_actions(model: &Model) -> bool {
+    selected_group(model).is_some() || model.groups.pane == GroupsPane::Transactions
 }
 
-fn selected_group_detail(model: &Model) -> Option<&GroupDetail> {
-    model.view.groups.as_ref()?.detail.as_deref()
+/// The commands on the selected group, member or transaction.
+pub(super) fn actions(model: &Model) -> Actions {
+    let actions = match model.groups.pane {
+        GroupsPane::Members => selected_member(model).map(|member| changes::consumer_actions(&member.client)),
+        GroupsPane::Transactions => selected_transaction(model).map(|transaction| Actions {
+            title: format!("Transaction {}", transaction.id),
+            items: vec![
+                MenuItem::command(
+                    'i',
+                    "describe",
+                    "its state and partitions",
+                    transaction_command("describe", transaction),
+                ),
+                MenuItem::command('A', "abort", "its producer is fenced", transaction_command("abort", transaction)),
+            ],
+        }),
+        GroupsPane::List | GroupsPane::Partitions => selected_group(model).map(|group| Actions {
+            title: format!("Group {}", group.name),
+            items: vec![
+                MenuItem::command('i', "describe", "members, offsets and lag", describe_command(group)),
+                MenuItem::command('D', "delete", "with its committed offsets", delete_command(group)),
+            ],
+        }),
+    };
+    actions.unwrap_or_default()
 }
 
-pub(super) fn selected_member(model: &Model) -> Option<&GroupMember> {
-    model.groups.selected_member(selected_group_detail(model)?)
-}
+/// The panes that have something to select. The details of a member replace the partitions.
+pub(super) fn panes(model: &Model) -> Vec<GroupsPane> {
+    let group = selected_group(model);
+    let has_members = group.is_some_and(|group| !group.members.is_empty() || !model.groups.evicted.is_empty());
+    let has_partitions = !model.groups.is_member_open && group.is_some_and(|group| !group.partitions.is_empty());
+    let has_transactions = model.view.groups.as_ref().is_some_and(|groups| groups.transactional_ids > 0);
 
-/// Selects the next pane that is not empty. The details of a member replace the partitions.
-pub(super) fn cycle_pane(model: &mut Model, forward: bool) -> Vec<Cmd> {
-    let has_members = selected_member(model).is_some();
-    let has_partitions =
-        !model.groups.is_member_open && selected_group_detail(model).is_some_and(|group| !group.partitions.is_empty());
     let mut panes = vec![GroupsPane::List];
     panes.extend(has_members.then_some(GroupsPane::Members));
     panes.extend(has_partitions.then_some(GroupsPane::Partitions));
+    panes.extend(has_transactions.then_some(GroupsPane::Transactions));
+    panes
+}
+
+/// Gives the focus to the next pane, or the one before.
+pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
+    let panes = panes(model);
     let now = panes.iter().position(|pane| *pane == model.groups.pane).unwrap_or(0);
-    let step = if forward { 1 } else { panes.len() - 1 };
+    let step = if is_forward { 1 } else { panes.len() - 1 };
     model.groups.pane = panes[(now + step) % panes.len()];
+
+    // The partitions keep their places from now on, although their lags change.
+    if model.groups.pane == GroupsPane::Partitions && model.groups.partitions.selected.is_none() {
+        return (PARTITIONS.select)(model, 0);
+    }
     Vec::new()
 }
 
-/// One step up: from a member or a pane to the list, then removes the filter, then opens the Cluster screen.
+/// One step up: closes a member, removes the filter of a pane, returns to the groups, and then opens the Cluster screen.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss_notices(model) {
+    if dismiss_notices(model) || std::mem::take(&mut model.groups.is_member_open) {
         return Vec::new();
     }
+
     let groups = &mut model.groups;
-    if groups.is_member_open {
-        groups.is_member_open = false;
-    } else if groups.pane != GroupsPane::List {
-        groups.pane = GroupsPane::List;
-    } else if groups.list.filter.is_empty() {
+    let had_filter = match groups.pane {
+        GroupsPane::List => groups.list.clear_filter(),
+        GroupsPane::Members => groups.members.clear_filter(),
+        GroupsPane::Partitions => groups.partitions.clear_filter(),
+        GroupsPane::Transactions => groups.transactions.clear_filter(),
+    };
+    if !had_filter && std::mem::take(&mut groups.pane) == GroupsPane::List {
         model.screen = Screen::Cluster;
-    } else {
-        groups.list.filter.clear();
     }
     Vec::new()
 }
 
-/// Opens the members of a group, the details of a member, or the selected partition.
+/// Opens the details of a member or the selected partition, or describes a group without members or a transaction.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.groups.pane {
-        GroupsPane::List if selected_member(model).is_none() => return run_describe_group(model),
+        GroupsPane::List if selected_member(model).is_none() => {
+            return Vec::from_iter(selected_group(model).map(describe_command).map(Cmd::Submit));
+        }
         GroupsPane::List => {
             model.groups.pane = GroupsPane::Members;
             model.groups.is_member_open = true;
         }
         GroupsPane::Members => model.groups.is_member_open = !model.groups.is_member_open,
         GroupsPane::Partitions => {
-            let Some(name) = selected_group_detail(model).and_then(|group| selected_partition(&model.groups, group))
-            else {
-                return Vec::new();
-            };
-            let committed = |group: &GroupDetail| group.partitions.iter().find(|one| one.name == name)?.committed;
-            let offset = selected_group_detail(model).and_then(committed);
-            partition::open_at_offset(model, Some(name), offset);
+            if let Some((name, offset)) = selected_partition(model).map(|it| (it.name.clone(), it.committed)) {
+                partition::open_at_offset(model, Some(name), offset);
+            }
+        }
+        GroupsPane::Transactions => {
+            return Vec::from_iter(
+                selected_transaction(model).map(|it| Cmd::Submit(transaction_command("describe", it))),
+            );
         }
     }
     Vec::new()
@@ -200,7 +261,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
 /// The consumer that `p` acts on, and whether it is paused: the selected member, or in other panes the consumer that
 /// was paused last, preferably in the selected group.
 pub(super) fn pause_target(model: &Model) -> Option<(&str, bool)> {
-    let group = selected_group_detail(model)?;
+    let group = selected_group(model)?;
     if model.groups.pane == GroupsPane::Members {
         return selected_member(model).map(|member| (&*member.client, paused::is_paused(&model.view, group, member)));
     }
@@ -208,19 +269,21 @@ pub(super) fn pause_target(model: &Model) -> Option<(&str, bool)> {
     newest(Some(&*group.name)).or_else(|| newest(None)).map(|name| (name, true))
 }
 
-/// Pauses or resumes one of the program's own consumers.
+/// Pauses one of the program's own consumers after showing the effect, or resumes it.
 pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
     let Some((name, is_paused)) = pause_target(model) else { return Vec::new() };
     let name = name.to_owned();
     if model.view.lesson.as_ref().and_then(|lesson| lesson.incident).is_some_and(|phase| phase.conceals_cause()) {
         // The view of an incident has no faults, so the user has to choose.
-        return open_member_menu(model);
+        return changes::open_menu(model, changes::consumer_actions(&name));
     }
     if model.groups.pane == GroupsPane::Members {
         select_shown_member(model);
     }
-    let command = if is_paused { ConsumeCommand::Resume { name } } else { ConsumeCommand::Pause { name } };
-    vec![Cmd::Submit(Command::Consume(command).to_string())]
+    if is_paused {
+        return vec![Cmd::Submit(Command::Consume(ConsumeCommand::Resume { name }).to_string())];
+    }
+    changes::preview_or_run(model, "p", Command::Consume(ConsumeCommand::Pause { name }).to_string(), true)
 }
 
 /// Stores the id of the member that the screen shows as selected, which may be the first one by default.
@@ -228,87 +291,28 @@ fn select_shown_member(model: &mut Model) {
     model.groups.members.selected = selected_member(model).map(|member| Arc::clone(&member.id));
 }
 
-/// Opens the actions on one of the program's own consumers.
-fn open_member_menu(model: &mut Model) -> Vec<Cmd> {
-    select_shown_member(model);
-    let Some(name) = selected_member(model).map(|member| Arc::clone(&member.client)) else { return Vec::new() };
-    let item = |key, text, note, command: fn(String) -> ConsumeCommand| {
-        changes::new_menu_item(key, text, note, Command::Consume(command(name.to_string())).to_string())
-    };
-    let items = vec![
-        item('p', "pause", "it stops until it is resumed", |name| ConsumeCommand::Pause { name }),
-        item('r', "resume", "it polls again", |name| ConsumeCommand::Resume { name }),
-        item('s', "slow", "5 records a second", |name| ConsumeCommand::Slow {
-            name,
-            rate: RecordRate { count: 5, per: RateTimeUnit::Second },
-        }),
-        item('l', "leave", "it commits, then leaves its group", |name| ConsumeCommand::Stop { name: Some(name) }),
-        item('K', "kill", "its session times out", |name| ConsumeCommand::Kill { name }),
-    ];
-    changes::open_menu(model, format!("Reader {name}"), items)
-}
-
-/// A click focuses and selects; a double click opens.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    let view = Arc::clone(&model.view);
-    let groups = view.groups.as_ref()?;
-    let pane = match hit_test(&model.groups, groups, frame, click.at) {
-        GroupsClickTarget::Group(index) => {
-            select_group(model, groups, index);
-            GroupsPane::List
-        }
-        GroupsClickTarget::Member(id) => {
-            model.groups.members.selected = Some(id);
-            GroupsPane::Members
-        }
-        GroupsClickTarget::Partition(name) => {
-            model.groups.partitions.selected = Some(name);
-            GroupsPane::Partitions
-        }
-        GroupsClickTarget::Pane(pane) => pane,
-        GroupsClickTarget::Nothing => return None,
-    };
-    model.groups.pane = pane;
-    Some(if click.is_double { open_selected(model) } else { Vec::new() })
-}
-
-/// The wheel moves the list below it.
-pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel) -> Vec<Cmd> {
-    let view = Arc::clone(&model.view);
-    let pane = match view.groups.as_ref().map(|groups| hit_test(&model.groups, groups, frame, wheel.at)) {
-        Some(GroupsClickTarget::Group(_)) => GroupsPane::List,
-        Some(GroupsClickTarget::Member(_)) => GroupsPane::Members,
-        Some(GroupsClickTarget::Partition(_)) => GroupsPane::Partitions,
-        Some(GroupsClickTarget::Pane(pane)) => pane,
-        Some(GroupsClickTarget::Nothing) | None => return Vec::new(),
-    };
-    move_selection(model, pane, wheel.to_selection_move());
-    Vec::new()
-}
-
-/// A new view has the name of a selected group beyond the last window. Groups may have moved, but the selected one
-/// stays visible. An empty pane loses the keys.
+/// A new view has the name of a selected group beyond the last window. An empty pane loses the keys.
 pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(groups) = &view.groups else { return Vec::new() };
-    let capacity = visible_group_count(model);
     if let Some(group) = &groups.detail {
         paused::update_rows(&mut model.groups, &view, group);
     }
-    let has_members = selected_member(model).is_some();
-    let GroupsScreen { list, pane, is_member_open, .. } = &mut model.groups;
-    if list.is_item_pending {
-        list.select_index(list.index, group_name_at(groups, list.index));
+
+    let list = &mut model.groups.list;
+    list.measure_names(groups.rows.iter().map(|row| width(&row.name)));
+    if model.screen == Screen::Groups {
+        let selected = groups.detail.as_ref().map(|group| (groups.selected_index, Arc::clone(&group.name)));
+        list.sync_window(groups.total, selected, |index| group_name_at(groups, index));
     } else {
-        list.first = scroll_offset_for(list.first, groups.selected_index, capacity);
-        // The first group may change, but the selection does not follow it.
-        if list.selected.is_none() {
-            list.selected = groups.detail.as_ref().map(|group| Arc::clone(&group.name));
-        }
+        // A lesson selects its group before it exists.
+        list.index = groups.selected_index;
     }
-    *is_member_open &= has_members;
-    if *pane == GroupsPane::Members && !has_members {
-        *pane = GroupsPane::List;
+
+    let panes = panes(model);
+    model.groups.is_member_open &= panes.contains(&GroupsPane::Members);
+    if !panes.contains(&model.groups.pane) {
+        model.groups.pane = GroupsPane::List;
     }
     Vec::new()
 }

@@ -1,43 +1,45 @@
-//! Draws the Groups screen: the groups, and the selected one with its states, members, lag and rebalances.
+//! Draws the Groups screen: the groups, and below them the selected one with its states, members, lag and rebalances.
 //!
 //! ```text
-//! ╭─ Groups ──────────── 2 ─╮ ╭─ orders-app ── classic · range · generation 3 · coordinator ◆ 2 ─╮
-//! │ GROUP       STATE   LAG │ │  Empty → Preparing → Completing → ●Stable                        │
-//! │▍● orders-app stable  12 │ ╰──────────────────────────────────────────────────────────────────╯
-//! │ ○ reports    empty 1.2M │ ╭─ Assignment ─────────────────────────────────────────────────╮
-//! │                         │ │             orders-0 orders-1 orders-2                           │
-//! │                         │ │ app-1       ■■■■■■■■ ■■■■■■■■    ·                               │
-//! ╰─────────────────────────╯ ╰──────────────────────────────────────────────────────────────────╯
+//!  Groups ─────────────────────────────────────────────────────────────── 1 of 2
+//!  GROUP ↑        STATE    MEMBERS    LAG  LAST 60 S
+//! ▍● orders-app   stable         2     12  ▁▁▂▁▁▂▁▁
+//!  orders-app ───────────────────────────── range   generation 3   ◆ broker 2
+//!   Empty  →   Preparing  →   Completing  →   Stable
+//!  Members ────────────────────────────────────────────────────────────── 1 of 2
 //! ```
-//! Invariants: only visible groups and the selected one are drawn. Members and partitions that do not fit are counted.
+//! Invariants: the pane that has the focus gets the height. Only visible groups and the selected one are drawn.
 
-use super::layout::{
-    AssignmentGridLayout, GroupsLayout, LIST_CELLS, has_side_list, narrow_list_height, visible_groups,
-};
-use super::partitions::LAG_WARNING;
-use super::{GroupsPane, keys, member, partitions, share_group, tasks, transactions};
+use super::partitions::{lag_role, partition_list};
+use super::transactions::transaction_list;
+use super::update::{self, GROUPS, MEMBERS, PARTITIONS, TRANSACTIONS};
+use super::{GroupsPane, assignment, member, rebalances, share_group};
 use crate::glyphs;
-use crate::key_binding::ScreenKeymap;
-use crate::layout::ScreenLayout;
+use crate::layout::{HeightBreakpoint, ScreenLayout};
+use crate::list::{Cell, Column, List, ListFocus, ListOrder};
 use crate::model::Model;
-use crate::numbers::{LOADING, UNKNOWN, format_count, format_duration, format_lag, mark_lower_bound, pluralize};
-use crate::pen::{Pen, StyledText, styled, truncate_at_word_boundary, truncate_middle, width};
-use crate::screens::FilterPrompt;
-use crate::theme::{ColorRole, ThemeBackgroundRole};
-use crate::widgets::hints::KeyHintRow;
+use crate::numbers::{LOADING, UNKNOWN, format_count, format_duration, format_lag, mark_lower_bound};
+use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
+use crate::theme::ColorRole;
+use crate::widgets::panel::{Panel, stack};
 use crate::widgets::sparkline;
-use kafkarium_view::{
-    ClusterView, GroupDetail, GroupMember, GroupRebalance, GroupRow, GroupState, GroupsScreenData, PartitionName,
-    RebalanceOutcome, shorten_member_ids,
-};
+use kafkarium_view::{ClusterView, GroupDetail, GroupRow, GroupState, GroupsScreenData};
 use ratatui::layout::Rect;
 
-/// A member reads a partition.
-const ASSIGNED: &str = "■";
-/// It gives the partition back, or pauses while the group rebalances.
-const REVOKING: &str = "□";
-/// It will get the partition.
-const PENDING: &str = "▢";
+/// The panes from top to bottom, as indexes of their areas.
+const LIST: usize = 0;
+const STATE: usize = 1;
+const MEMBER_LIST: usize = 2;
+const DETAILS: usize = 3;
+const RECORDS: usize = 4;
+const REBALANCES: usize = 5;
+const TRANSACTION_LIST: usize = 6;
+const PANE_COUNT: usize = 7;
+
+/// From this height on, the panes without the focus have more than their titles.
+const GLIMPSE_FROM_ROWS: u16 = 28;
+/// The height of a list that shows a few rows while another one has the focus.
+const FEW_ROWS: u16 = 6;
 
 /// A stable group with a consumer that commits nothing.
 const STUCK: (&str, ColorRole, &str) = (glyphs::HALTED, ColorRole::Lag, "stuck");
@@ -76,61 +78,202 @@ fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &
     }
 }
 
-/// The number of groups in the list.
-pub(super) fn list_capacity(frame: ScreenLayout) -> u16 {
-    if has_side_list(frame) { frame.body.height.saturating_sub(3) } else { narrow_list_height(frame) }
+fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
+    vec![
+        Column::name("GROUP", |row: &&'a GroupRow| {
+            let (glyph, role, _) = row_state(row);
+            Cell::new(&*row.name, ColorRole::Text).with_glyph(glyph, role)
+        })
+        .sortable(),
+        Column::word("STATE", |row: &&GroupRow| {
+            let (_, role, word) = row_state(row);
+            Cell::new(word, role)
+        })
+        .at_least(9),
+        Column::number("MEMBERS", |row: &&GroupRow| {
+            Cell::number(row.members.map(|count| count as u64), format_count, ColorRole::Text)
+        })
+        .priority(1),
+        Column::number("LAG", |row: &&GroupRow| Cell::new(format_group_lag(row), lag_role(row.lag)).bold_if(true))
+            .at_least(6)
+            .sortable(),
+        Column::picture("LAST 60 S", (12, 24), |pen, row: &&GroupRow, area| {
+            let role = if lag_role(row.lag) == ColorRole::Lag { ColorRole::LagLow } else { ColorRole::SyncLow };
+            sparkline::draw(pen, area.x, area.y, area.width, &row.lag_history, pen.theme.fg(role));
+        })
+        .priority(2),
+    ]
+}
+
+/// Whether the host has to sort by lag, and whether its order is reversed.
+pub(super) fn host_order(order: Option<&ListOrder>) -> (bool, bool) {
+    match order {
+        Some(order) if order.heading == "LAG" => (true, !order.is_descending),
+        order => (false, order.is_some_and(|order| order.is_descending)),
+    }
+}
+
+fn row_state(row: &GroupRow) -> (&'static str, ColorRole, &'static str) {
+    let (glyph, role, word) = if row.is_stuck { STUCK } else { state_glyph(row.state) };
+    // Without a recent description of the group, its state is the last known one.
+    let is_old = row.members.is_none() && row.state != GroupState::NoCoordinator;
+    (glyph, if is_old { ColorRole::Dim } else { role }, word)
+}
+
+/// The lag, or an old one with its age.
+fn format_group_lag(row: &GroupRow) -> String {
+    match (row.lag, row.stale_lag) {
+        (Some(lag), _) => mark_lower_bound(format_lag(lag), row.is_lag_lower_bound),
+        (None, Some(stale)) => format!("{}, {} ago", format_lag(stale.records), format_duration(stale.age_ms)),
+        (None, None) => if row.is_lag_awaited { LOADING } else { UNKNOWN }.to_owned(),
+    }
 }
 
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(groups) = &view.groups else { return };
-    let Some(detail) = &groups.detail else {
-        draw_empty_state(pen, view, groups, frame.body);
-        // An application may have transactions but no group.
-        let rows = transactions::max_list_height(groups);
-        if rows > 0 && frame.body.height >= 2 * rows + 12 {
-            let y = frame.body.bottom() - rows;
-            transactions::draw_transaction_list(
-                pen,
-                groups,
-                Rect { x: frame.body.x + 1, y, width: LIST_CELLS, height: rows },
-            );
-        }
-        return;
-    };
-    let areas = GroupsLayout::new(&model.groups, groups, detail, frame);
-    if has_side_list(frame) {
-        let details = [styled(format_group_count(model, groups), pen.theme.fg(ColorRole::Dim))];
-        let inside = pen.draw_pane_border(areas.list, "Groups", &details, model.groups.pane == GroupsPane::List);
-        // The groups come first, and the transactions get the rows below.
-        let free = inside.height.saturating_sub(1 + u16::try_from(groups.rows.len()).unwrap_or(u16::MAX));
-        let below = transactions::max_list_height(groups).min(free);
-        let list = inside.height - below;
-        draw_list(pen, model, groups, Rect { height: list, ..inside });
-        if below > 1 {
-            transactions::draw_transaction_list(pen, groups, Rect { y: inside.y + list, height: below, ..inside });
-        }
-        draw_panels(pen, model, view, detail, areas);
-    } else {
-        if areas.list.height > 0 {
-            draw_list(pen, model, groups, areas.list);
-        }
-        draw_narrow_detail(pen, model, view, detail, areas);
+    let screen = &model.groups;
+    let focus = ListFocus::focused_or(screen.pane == GroupsPane::List, ListFocus::Parent);
+    let mut list = List::new(group_columns(), &groups.rows)
+        .window(groups.first_row, groups.total)
+        .with_cursor(&screen.list, screen.list.index)
+        .interactive(&GROUPS, focus);
+    if !frame.is_lesson_view {
+        list = list.titled(Panel::new("Groups"));
     }
+    let focus = ListFocus::focused_or(screen.pane == GroupsPane::Transactions, ListFocus::Unfocused);
+    let transactions =
+        transaction_list(model, groups).interactive(&TRANSACTIONS, focus).titled(Panel::new("Transactions"));
+
+    let mut heights = [0; PANE_COUNT];
+    heights[LIST] = list.full_height();
+    heights[TRANSACTION_LIST] = if groups.transactional_ids > 0 { transactions.full_height() } else { 0 };
+    let areas = match groups.detail.as_deref() {
+        Some(group) => {
+            list = list.name_shown_elsewhere(width(&group.name) + 2 <= frame.body.width);
+            draw_group(pen, model, view, (groups, group), frame, heights)
+        }
+        // An application may have transactions but no group.
+        None => stack(frame.body, [(LIST, FEW_ROWS), (TRANSACTION_LIST, heights[TRANSACTION_LIST]), (LIST, u16::MAX)]),
+    };
+
+    if groups.known == 0 {
+        draw_empty_state(pen, view, areas[LIST]);
+    } else {
+        list.draw(pen, areas[LIST]);
+    }
+    transactions.draw(pen, areas[TRANSACTION_LIST]);
 }
 
-/// The number of groups, or the filter with the number of matches.
-fn format_group_count(model: &Model, groups: &GroupsScreenData) -> String {
-    if groups.total == groups.known {
-        return format_count(groups.known as u64);
+/// Draws the panes of the selected group. `heights` has the rows that the other panes can use. Returns the areas of all panes.
+fn draw_group(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    (groups, group): (&GroupsScreenData, &GroupDetail),
+    frame: ScreenLayout,
+    mut heights: [u16; PANE_COUNT],
+) -> [Rect; PANE_COUNT] {
+    let screen = &model.groups;
+    let focus = |pane| ListFocus::focused_or(screen.pane == pane, ListFocus::Unfocused);
+    let mut members = assignment::member_list(model, view, group).interactive(&MEMBERS, focus(GroupsPane::Members));
+    let mut partitions = partition_list(model, group).interactive(&PARTITIONS, focus(GroupsPane::Partitions));
+    let opened = update::selected_member(model).filter(|_| screen.is_member_open);
+    let delivered =
+        partitions.selected_row().and_then(|partition| share_group::delivered_list(view, group, &partition.name));
+    let rebalances = rebalances::rebalance_list(view, group);
+
+    // A lesson has few rows, and its text says what they show.
+    if !frame.is_lesson_view {
+        let title = if assignment::has_tasks(group) { "Tasks" } else { "Members" };
+        let legend = if group.is_share_group() { share_group::legend(pen) } else { Vec::new() };
+        members = members.titled(Panel::new(title).with_note(assignment::legend(group)));
+        partitions = partitions.titled(Panel::new("Partitions").with_details(legend));
     }
-    let filter = model.groups.list.active_filter();
-    format!(
-        "/{} {} of {}",
-        truncate_middle(filter, 12),
-        format_count(groups.total as u64),
-        format_count(groups.known as u64)
-    )
+
+    heights[MEMBER_LIST] = members.full_height();
+    if opened.is_some() {
+        heights[DETAILS] = frame.body.height;
+    } else {
+        heights[DETAILS] = if group.partitions.is_empty() { 0 } else { partitions.full_height() };
+        heights[RECORDS] = delivered.as_ref().map_or(0, List::full_height);
+        heights[REBALANCES] = rebalances.full_height();
+    }
+    let has_explanation = matches!(group.state, GroupState::Empty | GroupState::NoCoordinator);
+    heights[STATE] = if frame.height == HeightBreakpoint::Short { 2 } else { 3 + u16::from(has_explanation) };
+
+    let steps = match frame.is_lesson_view {
+        true => lesson_steps(groups, group, heights, frame.body.height),
+        false => steps_for_focus(screen.pane, opened.is_some(), heights, frame.body.height),
+    };
+    let areas = stack(frame.body, steps);
+
+    let summary = [true, false].map(|is_long| group_summary(pen, group, is_long));
+    let fits = |summary: &Vec<StyledText<'_>>| width(&group.name) + styled_width(summary) + 4 < frame.body.width;
+    let summary = summary.into_iter().find(fits).unwrap_or_default();
+    let state = Panel::new(&*group.name).with_details(summary).draw(pen, areas[STATE]);
+    if !state.is_empty() {
+        draw_state_machine(pen, view, group, state);
+    }
+
+    assignment::draw_members(pen, members, group, areas[MEMBER_LIST]);
+    if let Some(member) = opened {
+        member::draw_member_details(pen, view, group, member, areas[DETAILS]);
+        return areas;
+    }
+    partitions.draw(pen, areas[DETAILS]);
+    delivered.into_iter().for_each(|list| _ = list.draw(pen, areas[RECORDS]));
+    rebalances.draw(pen, areas[REBALANCES]);
+    areas
+}
+
+/// The order in which the panes get rows: first what each needs to be found, then all for the one with the focus, then a few for the
+/// others, and then the rest.
+fn steps_for_focus(pane: GroupsPane, is_member_open: bool, heights: [u16; PANE_COUNT], rows: u16) -> Vec<(usize, u16)> {
+    let focused = match pane {
+        GroupsPane::List => LIST,
+        GroupsPane::Members if !is_member_open => MEMBER_LIST,
+        GroupsPane::Members | GroupsPane::Partitions => DETAILS,
+        GroupsPane::Transactions => TRANSACTION_LIST,
+    };
+    let least =
+        [(LIST, 3), (STATE, 2), (MEMBER_LIST, if is_member_open { 2 } else { 1 }), (DETAILS, 1), (TRANSACTION_LIST, 1)];
+    let records = (RECORDS, if pane == GroupsPane::Partitions { FEW_ROWS } else { 0 });
+    // A tall terminal shows the first members and partitions, however long the list is.
+    let glimpse = [MEMBER_LIST, DETAILS].map(|index| (index, if rows >= GLIMPSE_FROM_ROWS { rows / 7 } else { 0 }));
+    let few = [MEMBER_LIST, DETAILS, RECORDS, STATE, LIST].map(|index| (index, FEW_ROWS));
+    let rest = [(REBALANCES, 1), (TRANSACTION_LIST, 3), (DETAILS, 2 * FEW_ROWS), (REBALANCES, FEW_ROWS)];
+    let all = [MEMBER_LIST, DETAILS, RECORDS, LIST, TRANSACTION_LIST, REBALANCES].map(|index| (index, u16::MAX));
+
+    let steps =
+        least.into_iter().chain(glimpse).chain([records, (focused, u16::MAX)]).chain(few).chain(rest).chain(all);
+    // One more row is for the whole name of the selected item.
+    let height = |index: usize| heights[index].saturating_add((index == focused && index != LIST).into());
+    steps.map(|(index, rows)| (index, rows.min(height(index)))).collect()
+}
+
+/// The same in a lesson, where two halves of a few rows would show nothing.
+fn lesson_steps(
+    groups: &GroupsScreenData,
+    group: &GroupDetail,
+    heights: [u16; PANE_COUNT],
+    rows: u16,
+) -> Vec<(usize, u16)> {
+    let whole = |index: usize| (index, heights[index]);
+    let list = (LIST, heights[LIST].min(3));
+    // The partitions name every member that has one.
+    let has_idle_member = group.members.iter().any(|member| member.owns.is_empty());
+
+    let mut steps = vec![(STATE, 2)];
+    steps.extend((groups.total > 1).then_some(list));
+    steps.extend(has_idle_member.then_some(whole(MEMBER_LIST)));
+    steps.extend([whole(DETAILS), whole(RECORDS), whole(STATE)]);
+    for (index, height) in [list, whole(MEMBER_LIST), whole(REBALANCES), whole(TRANSACTION_LIST)] {
+        let is_new = steps.iter().all(|(other, _)| *other != index);
+        let used = steps[1..].iter().fold(0, |sum: u16, (_, height)| sum.saturating_add(*height));
+        steps.extend((is_new && used.saturating_add(height) <= rows).then_some((index, height)));
+    }
+    steps
 }
 
 /// A command that starts a consumer in a group. For a simulated cluster it works only in the console.
@@ -143,179 +286,15 @@ fn example_consume_command(view: &ClusterView) -> String {
     }
 }
 
-fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsScreenData, body: Rect) {
+fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
-    if groups.known > 0 {
-        let text = format!("None of {} matches: Esc shows all.", pluralize(groups.known as u64, "group"));
-        let x = body.x + body.width.saturating_sub(width(&text)) / 2;
-        pen.draw_text(x, body.y + body.height / 2, body.width, &text, theme.bold(ColorRole::Text));
-        return;
-    }
-    let reader = example_consume_command(view);
+    let command = example_consume_command(view);
     let lines = [
         ("No consumer group yet.", theme.bold(ColorRole::Text)),
         ("A group appears as soon as a client joins it or commits an offset:", theme.fg(ColorRole::Dim)),
-        (reader.as_str(), theme.fg(ColorRole::Client)),
+        (command.as_str(), theme.fg(ColorRole::Client)),
     ];
-    pen.draw_centered_lines(body, lines);
-}
-
-fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsScreenData, area: Rect) {
-    let theme = pen.theme;
-    // An old lag has its age.
-    let has_ages = area.width > LIST_CELLS && groups.rows.iter().any(|row| row.stale_lag.is_some());
-    let state_at = area.x + area.width.saturating_sub(if has_ages { 29 } else { 17 }).max(10);
-    let available = usize::from(area.height.saturating_sub(1));
-    let heading = match groups.total {
-        total @ 2.. if available < 2 => format!("GROUP {} of {total}", groups.selected_index + 1),
-        _ => "GROUP".to_owned(),
-    };
-    pen.draw_text(area.x + 2, area.y, 20, &heading, theme.fg(ColorRole::Faint));
-    pen.draw_text(state_at, area.y, 10, "STATE", theme.fg(ColorRole::Faint));
-    let order = if model.groups.by_lag { "▼ LAG" } else { "LAG" };
-    pen.draw_text_right(area.x, area.right(), area.y, order, theme.fg(ColorRole::Faint));
-    let shown = visible_groups(groups, available);
-    let rows = groups.rows.iter().zip(groups.first_row..).skip_while(|(_, at)| *at < shown.first).take(shown.count);
-    for (y, (row, at)) in (area.y + 1..).zip(rows) {
-        draw_list_row(pen, row, at == groups.selected_index, Rect { y, height: 1, ..area }, state_at);
-    }
-    if shown.below > 0 {
-        return pen.draw_hidden_row_count(area.x + 3, area.bottom().saturating_sub(1), area.width, shown.below);
-    }
-    draw_lag_histories(pen, groups, shown.first.saturating_sub(groups.first_row), area);
-}
-
-/// The lag of the last minute below the list, where there is room.
-fn draw_lag_histories(pen: &mut Pen<'_>, groups: &GroupsScreenData, skip: usize, area: Rect) {
-    let theme = pen.theme;
-    let mut y = area.y + 1 + u16::try_from(groups.rows.len() - skip).unwrap_or(u16::MAX).min(area.height) + 1;
-    if y + 2 > area.bottom() {
-        return;
-    }
-    pen.draw_titled_rule(area.x, area.right(), y, &[styled("Lag, 60 s", theme.bold(ColorRole::Text))], &[]);
-    for row in groups.rows.iter().skip(skip) {
-        y += 1;
-        if y >= area.bottom() {
-            return;
-        }
-        let cells = area.width / 2;
-        pen.draw_text(
-            area.x,
-            y,
-            cells.saturating_sub(1),
-            &truncate_middle(&row.name, cells.saturating_sub(1)),
-            theme.fg(ColorRole::Dim),
-        );
-        let role = if row.lag.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::LagLow } else { ColorRole::SyncLow };
-        sparkline::draw(pen, area.x + cells, y, area.width - cells, &row.lag_history, theme.fg(role));
-    }
-}
-
-fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rect, state_at: u16) {
-    let theme = pen.theme;
-    let y = area.y;
-    if is_selected {
-        pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Raised);
-    }
-    let (glyph, role, word) = if row.is_stuck { STUCK } else { state_glyph(row.state) };
-    // Without a recent description of the group, its state is the last known one.
-    let role = if row.members.is_none() && row.state != GroupState::NoCoordinator { ColorRole::Dim } else { role };
-    pen.draw_text(area.x + 1, y, 1, glyph, theme.bold(role));
-    let cells = state_at.saturating_sub(area.x + 4);
-    let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
-    pen.draw_text(area.x + 3, y, cells, &truncate_middle(&row.name, cells), style);
-    let end = area.right();
-    let unknown = if row.is_lag_awaited { LOADING } else { UNKNOWN };
-    let stale =
-        row.stale_lag.map(|stale| format!("{}, {} ago", format_lag(stale.records), format_duration(stale.age_ms)));
-    let lag = row.lag.map(|lag| mark_lower_bound(format_lag(lag), row.is_lag_lower_bound));
-    let lag_text = lag.or(stale).unwrap_or_else(|| unknown.to_owned());
-    let style =
-        theme.bold(if row.lag.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text });
-    let from = pen.draw_text_right(state_at, end, y, &lag_text, style);
-    let cells = from.saturating_sub(state_at + 1);
-    // The glyph shows the state too.
-    if row.stale_lag.is_none() || width(word) <= cells {
-        pen.draw_text(state_at, y, cells, word, theme.fg(role));
-    }
-}
-
-/// The detail with borders: state, members, lag, rebalances, or the selected member.
-fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
-    let theme = pen.theme;
-    let on_members = model.groups.pane == GroupsPane::Members;
-    let on_lags = model.groups.pane == GroupsPane::Partitions;
-    let details = group_summary(pen, group, areas.state.width >= 90);
-    let inside = pen.draw_pane_border(areas.state, &group.name, &details, false);
-    draw_state_machine(pen, view, group, inside);
-    let has_tasks = tasks::has_tasks(group);
-    let legend = match has_tasks {
-        true => tasks::legend(),
-        false if group.is_share_group() => format!("{ASSIGNED} reads"),
-        false => format!("{ASSIGNED} reads  {REVOKING} pauses or gives back  {PENDING} will read"),
-    };
-    let legend = [styled(legend, theme.fg(ColorRole::Dim))];
-    let inside =
-        pen.draw_pane_border(areas.members, if has_tasks { "Tasks" } else { "Assignment" }, &legend, on_members);
-    draw_assignment(pen, model, view, group, inside);
-    if areas.lags.height > 0 && group.is_share_group() {
-        let details = share_group::legend(pen);
-        let inside = pen.draw_pane_border(areas.lags, "Records", &details, on_lags);
-        share_group::draw_share_partitions(pen, model, view, group, inside);
-    } else if areas.lags.height > 0 {
-        let details = [styled("committed → end", theme.fg(ColorRole::Dim))];
-        let inside = pen.draw_pane_border(areas.lags, "Lag per partition", &details, on_lags);
-        partitions::draw_group_lag_table(pen, model, group, inside);
-    }
-    if areas.rebalances.height > 0 {
-        let inside = pen.draw_pane_border(
-            areas.rebalances,
-            "Rebalances",
-            &[styled("newest first", theme.fg(ColorRole::Dim))],
-            false,
-        );
-        draw_rebalances(pen, view, group, inside);
-    }
-    if let Some(member) = model.groups.selected_member(group).filter(|_| areas.member.height > 2) {
-        let inside = pen.draw_pane_border(
-            areas.member,
-            &member.label(),
-            &[styled("Esc closes", theme.fg(ColorRole::Dim))],
-            false,
-        );
-        member::draw_member_details(pen, view, group, member, inside);
-    }
-}
-
-/// The detail without borders, for a narrow terminal.
-fn draw_narrow_detail(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
-    let details = group_summary(pen, group, false);
-    let opened = model.groups.selected_member(group).filter(|_| areas.member.height > 0);
-    let name = opened.map_or_else(|| group.name.to_string(), |member| format!("{}: {}", group.name, member.label()));
-    let title = [styled(name, pen.theme.bold(ColorRole::Text))];
-    pen.draw_titled_rule(areas.list.x, areas.list.right(), areas.list.bottom(), &title, &details);
-    draw_state_machine(pen, view, group, areas.state);
-    draw_assignment(pen, model, view, group, areas.members);
-    if group.is_share_group() {
-        share_group::draw_share_partitions(pen, model, view, group, areas.lags);
-    } else {
-        partitions::draw_group_lag_table(pen, model, group, areas.lags);
-    }
-    if areas.rebalances.height > 0 {
-        let area = areas.rebalances;
-        let title = [styled("Rebalances", pen.theme.bold(ColorRole::Text))];
-        pen.draw_titled_rule(
-            area.x,
-            area.right(),
-            area.y,
-            &title,
-            &[styled("newest first", pen.theme.fg(ColorRole::Dim))],
-        );
-        draw_rebalances(pen, view, group, Rect { y: area.y + 1, height: area.height - 1, ..area });
-    }
-    if let Some(member) = opened {
-        member::draw_member_details(pen, view, group, member, areas.member);
-    }
+    pen.draw_centered_lines(area, lines);
 }
 
 fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<StyledText<'static>> {
@@ -359,7 +338,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         return;
     }
     let states = state_sequence(group);
-    let step = (area.width / states.len() as u16).max(8);
+    let step = (area.width / states.len() as u16).clamp(8, 32);
     let has_notes = area.height >= 2;
     let stuck_since_ms = group.stuck_summary(view.at_ms).map(|stuck| view.at_ms.saturating_sub(stuck.stalled_ms));
     let is_stuck = stuck_since_ms.is_some();
@@ -416,191 +395,4 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         };
         pen.draw_text(area.x + 1, area.y + 2, area.width, text, theme.fg(ColorRole::Dim));
     }
-}
-
-/// Members and partitions, with a symbol for each assignment.
-fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, area: Rect) {
-    let theme = pen.theme;
-    if area.height == 0 {
-        return;
-    }
-    if group.members.is_empty() && model.groups.evicted.is_empty() {
-        let text = if group.knows_more_than_state() { "no members" } else { "its members are not known" };
-        pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
-        return;
-    }
-    let grid = AssignmentGridLayout::new(&model.groups, group, area);
-    if tasks::has_tasks(group) {
-        return tasks::draw_task_assignment(pen, model, view, group, (grid, grid.header_height()), area);
-    }
-    let area = if grid.has_topics {
-        draw_topic_names(pen, group, grid.x, area.y, grid.cells + grid.gap, grid.shown);
-        Rect { y: area.y + 1, height: area.height - 1, ..area }
-    } else {
-        area
-    };
-    for (at, partition) in (0..).zip(group.partitions.iter().take(grid.shown)).filter(|_| grid.cells > 1) {
-        let at = grid.x + at * (grid.cells + grid.gap);
-        let name = &partition.name;
-        let text = if grid.is_named { name.to_string() } else { name.partition.to_string() };
-        pen.draw_text(at, area.y, grid.cells, &text, theme.fg(ColorRole::Faint));
-    }
-    let count = group.partitions.len();
-    if grid.cells == 1 || grid.shown < count {
-        let all = pluralize(count as u64, "partition");
-        let text = if grid.shown < count { format!("{} of {all}", grid.shown) } else { all };
-        pen.draw_text(area.x, area.y, grid.name_cells + 2, &text, theme.fg(ColorRole::Faint));
-    }
-    let is_paused =
-        !group.reads_during_rebalance && matches!(group.state, GroupState::Preparing | GroupState::Completing);
-    let rows = Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area };
-    member::draw_member_rows(pen, model, view, group, grid, rows, |pen, member, y| {
-        for (at, partition) in (0..).zip(group.partitions.iter().take(grid.shown)) {
-            let (glyph, role) = assignment_glyph(member, &partition.name, is_paused);
-            let marks = if glyph == glyphs::MISSING { 1 } else { grid.cells.min(8) };
-            pen.draw_repeated_glyph(grid.x + at * (grid.cells + grid.gap), y, marks, glyph, theme.fg(role));
-        }
-    });
-}
-
-/// The names of the topics, each above its first partition, if there is room before the next one.
-fn draw_topic_names(pen: &mut Pen<'_>, group: &GroupDetail, x: u16, y: u16, step: u16, shown: usize) {
-    let mut at = 0;
-    for same in group.partitions[..shown].chunk_by(|left, right| left.name.topic == right.name.topic) {
-        let cells = (same.len() as u16 * step).saturating_sub(1);
-        pen.draw_text(
-            x + at * step,
-            y,
-            cells,
-            &truncate_middle(&same[0].name.topic, cells),
-            pen.theme.fg(ColorRole::Faint),
-        );
-        at += same.len() as u16;
-    }
-}
-
-fn assignment_glyph(member: &GroupMember, name: &PartitionName, is_paused: bool) -> (&'static str, ColorRole) {
-    if member.revoking.contains(name) {
-        (REVOKING, ColorRole::Lag)
-    } else if is_paused && member.owns.contains(name) {
-        (REVOKING, ColorRole::Sync)
-    } else if member.owns.contains(name) {
-        (ASSIGNED, ColorRole::Sync)
-    } else if member.pending_assignment.contains(name) {
-        (PENDING, ColorRole::Lag)
-    } else {
-        (glyphs::MISSING, ColorRole::Faint)
-    }
-}
-
-fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
-    let theme = pen.theme;
-    if group.rebalances.is_empty() {
-        pen.draw_text(area.x, area.y, area.width, "none since this coordinator took over", theme.fg(ColorRole::Dim));
-        return;
-    }
-    let head = theme.fg(ColorRole::Faint);
-    // A single row shows the newest rebalance.
-    let heading_rows = u16::from(area.height > 1);
-    if heading_rows > 0 {
-        pen.draw_text(area.x + 2, area.y, 12, "WHEN", head);
-        pen.draw_text(area.x + 16, area.y, 6, "GEN", head);
-        pen.draw_text(area.x + 24, area.y, 6, "WHY", head);
-    }
-    let has_effect = area.width >= 100;
-    let effect_at = area.right().saturating_sub(EFFECT_CELLS);
-    if has_effect && heading_rows > 0 {
-        pen.draw_text(effect_at, area.y, 10, "MEMBERS", head);
-        pen.draw_text(effect_at + 16, area.y, 10, "EFFECT", head);
-    }
-    for (at, rebalance) in group.rebalances.iter().take(usize::from(area.height - heading_rows)).enumerate() {
-        let y = area.y + heading_rows + at as u16;
-        let is_now = at == 0
-            && rebalance.effect.is_none()
-            && !matches!(group.state, GroupState::Stable | GroupState::Empty | GroupState::NoCoordinator);
-        let (glyph, role) = if is_now { (glyphs::STARTING, ColorRole::Lag) } else { (glyphs::ALIVE, ColorRole::Sync) };
-        pen.draw_text(area.x, y, 1, glyph, theme.fg(role));
-        let when = if is_now {
-            "now".to_owned()
-        } else {
-            format!("{} ago", format_duration(view.at_ms.saturating_sub(rebalance.at_ms)))
-        };
-        pen.draw_text(area.x + 2, y, 13, &when, theme.fg(ColorRole::Text));
-        let result =
-            generation_after_rebalance(group, at).map_or(UNKNOWN.to_owned(), |generation| generation.to_string());
-        pen.draw_text(area.x + 16, y, 7, &result, theme.fg(ColorRole::Dim));
-        let style = if is_now { theme.fg(ColorRole::Lag) } else { theme.fg(ColorRole::Text) };
-        // Ids are long, and present members have a shorter name.
-        let cause = group.members.iter().fold(rebalance.cause.clone(), |cause, member| {
-            if member.id.is_empty() { cause } else { cause.replace(&*member.id, &member.label()) }
-        });
-        let available = if has_effect { effect_at.saturating_sub(area.x + 26) } else { area.width.saturating_sub(24) };
-        pen.draw_text(
-            area.x + 24,
-            y,
-            available,
-            &truncate_at_word_boundary(&shorten_member_ids(&cause), available),
-            style,
-        );
-        if has_effect {
-            let (members, effect) = describe_rebalance(view, group, rebalance, is_now);
-            pen.draw_text(effect_at, y, 15, &members, theme.fg(if is_now { ColorRole::Lag } else { ColorRole::Text }));
-            pen.draw_text(effect_at + 16, y, EFFECT_CELLS - 16, &effect, theme.fg(ColorRole::Dim));
-        }
-    }
-}
-
-/// The generation after a rebalance; none if it is in progress, if another one interrupted it, or if only the coordinator has moved.
-fn generation_after_rebalance(group: &GroupDetail, at: usize) -> Option<i32> {
-    let ended = group.rebalances[at].generation?;
-    let next = group.rebalances[..at].iter().rev().find_map(|later| later.generation).unwrap_or(group.generation);
-    (next > ended).then_some(ended + 1)
-}
-
-/// The width of a rebalance's effect.
-const EFFECT_CELLS: u16 = 50;
-
-/// The members in a rebalance, and its effect.
-fn describe_rebalance(
-    view: &ClusterView,
-    group: &GroupDetail,
-    rebalance: &GroupRebalance,
-    is_now: bool,
-) -> (String, String) {
-    let count = |members: usize| pluralize(members as u64, "member");
-    match rebalance.effect {
-        Some(RebalanceOutcome { took_ms, moved, members }) => {
-            let moved = match moved {
-                0 => "moved nothing".to_owned(),
-                moved => format!("moved {}", pluralize(moved as u64, "partition")),
-            };
-            let took = took_ms.map(|took_ms| format!("took {}, ", format_duration(took_ms)));
-            (count(members), took.unwrap_or_default() + &moved)
-        }
-        None if is_now => {
-            let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
-            let members = match group.state {
-                GroupState::Preparing => format!("{joined} of {} joined", group.members.len()),
-                _ => count(group.members.len()),
-            };
-            let how = if group.reads_during_rebalance { "in progress for" } else { "reading paused for" };
-            (members, format!("{how} {}", format_duration(view.at_ms.saturating_sub(rebalance.at_ms))))
-        }
-        None => (String::new(), "interrupted by the next one".to_owned()),
-    }
-}
-
-/// The filter while it is typed.
-pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
-    let match_count = model.view.groups.as_ref().map_or(0, |groups| groups.total);
-    Some(FilterPrompt {
-        input: model.groups.list.filter_input.as_ref()?,
-        match_count,
-        escape_hint: " show all   ! inverts",
-    })
-}
-
-/// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
-    KeyHintRow::draw_global_keys(pen, frame).draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model));
 }

@@ -1,9 +1,7 @@
 //! The keys of the Learn screen. Keys for faults act on the lesson's cluster, after `t`.
 
 use super::update::{self, run_if_free_play, run_if_lesson_open};
-use crate::key_binding::{
-    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, pause_key_hint,
-};
+use crate::key_binding::{KeyBinding, help_only_binding, hint_only_binding, key_binding, label_if, pause_key_hint};
 use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::model::Model;
 use crate::update::actions::{open_consume_form, open_new_topic_form, open_produce_form};
@@ -12,9 +10,10 @@ use kafkarium_view::{LessonState, LessonView};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only_binding("j k ↓ ↑", "lesson, answer, text")
-        .with_hint(1, "j k", |model| if model.view.lesson.is_some() { "" } else { "lesson" }),
-    key_binding("↵", "continue", update::open_or_advance_lesson).with_hint(2, "↵", enter_hint),
+    help_only_binding("j k ↓ ↑", "lesson, answer, text"),
+    key_binding("↵", "continue", update::open_or_advance_lesson)
+        .with_hint(2, "↵", enter_hint)
+        .in_menu_if(|model| model.view.lesson.is_none()),
     help_only_binding("→ PgDn", "continue"),
     help_only_binding("a b c …", "predict an answer").handled_by_screen(),
     help_only_binding("← PgUp", "one step back").with_hint(3, "←", |model| rewind_hint(model, "back")),
@@ -39,13 +38,10 @@ pub(super) const KEYS: &[KeyBinding] = &[
     RESTART.with_unlisted_action(|model| run_if_lesson_open(model, changes::restart_broker)),
     SUSPEND.with_unlisted_action(|model| run_if_lesson_open(model, changes::toggle_suspend)),
     POWER_LOSS.with_unlisted_action(|model| run_if_lesson_open(model, changes::cut_broker_power)),
-    CUT.with_unlisted_action(|model| run_if_lesson_open(model, changes::open_cut_link_menu)),
-    help_only_binding("x", "all actions")
-        .with_requirement(KeyBindingRequirement::Cluster)
-        .live_only()
-        .with_unlisted_action(|model| run_if_lesson_open(model, changes::open_actions)),
-    PRODUCE.with_unlisted_action(|model| run_if_free_play(model, open_produce_form)),
-    CONSUME.with_unlisted_action(|model| run_if_free_play(model, open_consume_form)),
+    CUT.with_unlisted_action(|model| run_if_lesson_open(model, changes::open_cut_link_menu))
+        .in_menu_if(|model| model.view.lesson.is_some()),
+    PRODUCE.with_unlisted_action(|model| run_if_free_play(model, open_produce_form)).in_menu_if(allows_experiments),
+    CONSUME.with_unlisted_action(|model| run_if_free_play(model, open_consume_form)).in_menu_if(allows_experiments),
     NEW_TOPIC.with_unlisted_action(|model| run_if_free_play(model, open_new_topic_form)),
     DELETE_TOPIC.with_unlisted_action(|model| {
         run_if_lesson_open(model, |model| run_if_free_play(model, changes::delete_topic))
@@ -57,6 +53,10 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("Esc", "leave the lesson", update::go_back)
         .with_hint(9, "Esc", |model| if model.view.lesson.is_some() { "leave" } else { "back" }),
 ];
+
+fn allows_experiments(model: &Model) -> bool {
+    model.view.lesson.as_ref().is_some_and(|lesson| lesson.allows_experiments)
+}
 
 /// The hint for the open lesson; none in the list of lessons.
 fn hint_if_lesson_open(model: &Model, word: impl Fn(&LessonView) -> &'static str) -> &'static str {
@@ -75,7 +75,7 @@ fn rewind_hint(model: &Model, word: &'static str) -> &'static str {
 
 /// The present effect of `↵`.
 fn enter_hint(model: &Model) -> &'static str {
-    let Some(lesson) = &model.view.lesson else { return "read it" };
+    let Some(lesson) = &model.view.lesson else { return label_if(model.learn.selected_lesson().is_some(), "read it") };
     match &lesson.state {
         LessonState::Broken(_) => "",
         _ if lesson.is_away => "return",

@@ -2,100 +2,69 @@
 
 use super::LearnScreen;
 use crate::glyphs;
-use crate::layout::{ScreenLayout, WidthBreakpoint};
-use crate::list::{VisibleListRange, index_at_row, visible_range};
-use crate::model::Model;
+use crate::layout::ScreenLayout;
+use crate::list::{Cell, Column, List, ListFocus, ListSpec};
 use crate::numbers::pluralize;
-use crate::pen::{Pen, truncate_middle, wrap};
-use crate::screens::FilterPrompt;
-use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::pen::Pen;
+use crate::theme::ColorRole;
+use crate::widgets::panel::{Panel, stack};
 use kafkarium_lessons::lessons_and_incidents;
 use kafkarium_view::lesson_model::Lesson;
 use ratatui::layout::Rect;
 
-/// The list, and the description of the selected lesson.
-fn list_and_description_areas(frame: ScreenLayout) -> (Rect, Rect) {
-    let body = frame.body;
-    if frame.width == WidthBreakpoint::Narrow {
-        let detail_rows = 4;
-        let list =
-            Rect { x: body.x + 1, width: body.width - 2, height: body.height.saturating_sub(detail_rows), ..body };
-        return (list, Rect { y: list.bottom(), height: detail_rows, ..list });
-    }
-    let list = Rect { x: body.x + 1, width: 56, ..body };
-    let x = list.right() + 3;
-    (list, Rect { x, width: body.right().saturating_sub(x + 2), ..body })
-}
+/// The width of the list if the description is beside it, and the least width of the terminal for that.
+const LIST_CELLS: u16 = 78;
+const SIDE_BY_SIDE_CELLS: u16 = 120;
+/// The rows of the description below the list.
+const DESCRIPTION_ROWS: u16 = 3;
 
-/// The visible lessons, around the selected one.
-fn visible_lessons(screen: &LearnScreen, total: usize, height: u16) -> VisibleListRange {
-    let capacity = usize::from(height);
-    let index = screen.list.index.min(total.saturating_sub(1));
-    let first = index.saturating_sub(capacity / 2).min(total.saturating_sub(capacity));
-    visible_range(first, index, capacity, total)
-}
+pub(super) static LESSONS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.learn.list),
+    select: |model, index| {
+        model.learn.list.index = index;
+        Vec::new()
+    },
+};
 
-/// The lesson at a place.
-pub(super) fn lesson_index_at(screen: &LearnScreen, frame: ScreenLayout, at: (u16, u16)) -> Option<usize> {
-    let (list, _) = list_and_description_areas(frame);
-    let row = list.contains(at.into()).then(|| usize::from(at.1 - list.y))?;
-    let total = screen.matching_lessons().len();
-    let shown = visible_lessons(screen, total, list.height);
-    index_at_row(row, shown.first, shown.count, total)
-}
-
-/// The filter while it is typed.
-pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
-    let input = model.learn.list.filter_input.as_ref()?;
-    Some(FilterPrompt { input, match_count: model.learn.matching_lessons().len(), escape_hint: " show all" })
+fn lesson_columns(screen: &LearnScreen) -> Vec<Column<'_, &'static Lesson>> {
+    let score = |lesson: &Lesson| screen.scores.get(lesson.name.as_str());
+    vec![
+        Column::number("", |lesson: &&Lesson| {
+            let number = lessons_and_incidents().position(|other| other.name == lesson.name).unwrap_or(0) + 1;
+            Cell::new(number.to_string(), ColorRole::Dim)
+        }),
+        Column::name("", move |lesson: &&'static Lesson| {
+            let glyph = if score(lesson).is_some() { glyphs::DONE } else { " " };
+            Cell::new(lesson.title.as_str(), ColorRole::Text).with_glyph(glyph, ColorRole::Sync)
+        }),
+        Column::word("", move |lesson: &&Lesson| match score(lesson) {
+            Some((right, answered @ 1..)) => Cell::new(format!("{right} of {answered} right"), ColorRole::Dim),
+            _ => Cell::new(section_label(lesson), ColorRole::Dim),
+        })
+        .priority(1),
+    ]
 }
 
 pub(super) fn draw_lesson_list(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout) {
-    let (list, detail) = list_and_description_areas(frame);
-    let theme = pen.theme;
-    let lessons = screen.matching_lessons();
-    if lessons.is_empty() {
-        let text = format!("No lesson is about “{}”.", screen.list.active_filter().trim());
-        let at = pen.draw_text(list.x + 1, list.y, list.width, &text, theme.fg(ColorRole::Text));
-        let keys = theme.styled_key_hint("  Esc", " shows all");
-        pen.draw_styled(at, list.y, list.right().saturating_sub(at), &keys);
-        return;
-    }
-    let shown = visible_lessons(screen, lessons.len(), list.height);
-    let selected = screen.selected_lesson().map(|lesson| &lesson.name);
-    for ((index, lesson), y) in lessons.iter().enumerate().skip(shown.first).take(shown.count).zip(list.y..) {
-        let is_selected = selected == Some(&lesson.name);
-        if is_selected {
-            pen.draw_selection(list, list.x, y, ThemeBackgroundRole::Selection);
-        }
-        let read = screen.scores.get(lesson.name.as_str());
-        let glyph = if read.is_some() { glyphs::DONE } else { " " };
-        pen.draw_text(list.x + 1, y, 1, glyph, theme.fg(ColorRole::Sync));
-        let number = lessons_and_incidents().position(|other| other.name == lesson.name).unwrap_or(0) + 1;
-        pen.draw_text_right(list.x + 2, list.x + 5, y, &number.to_string(), theme.fg(ColorRole::Dim));
-        let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
-        let at = pen.draw_text(list.x + 7, y, list.width.saturating_sub(16), &lesson.title, style);
-        if index == 0 || section_label(lessons[index - 1]) != section_label(lesson) {
-            let cells = (list.right() - 10).saturating_sub(at + 2);
-            pen.draw_text(at + 2, y, cells, &section_label(lesson), theme.fg(ColorRole::Dim));
-        }
-        if let Some((right, answered)) = read.filter(|(_, answered)| *answered > 0) {
-            pen.draw_text_right(
-                at + 1,
-                list.right() - 1,
-                y,
-                &format!("{right} of {answered}"),
-                theme.fg(ColorRole::Dim),
-            );
-        }
-    }
-    pen.draw_hidden_row_count(list.x + 7, list.bottom().saturating_sub(1), list.width.saturating_sub(7), shown.below);
+    let body = frame.body;
+    let is_side_by_side = body.width >= SIDE_BY_SIDE_CELLS;
+    let [list, description] = if is_side_by_side {
+        [Rect { width: LIST_CELLS, ..body }, Rect { x: body.x + LIST_CELLS, width: body.width - LIST_CELLS, ..body }]
+    } else {
+        stack(body, [(1, DESCRIPTION_ROWS), (0, u16::MAX)])
+    };
+
+    List::new(lesson_columns(screen), screen.matching_lessons())
+        .with_cursor(&screen.list, screen.list.index)
+        .interactive(&LESSONS, ListFocus::Focused)
+        .titled(Panel::new("Lessons"))
+        .draw(pen, list);
     if let Some(lesson) = screen.selected_lesson() {
-        draw_description(pen, lesson, detail, frame.width == WidthBreakpoint::Narrow);
+        draw_description(pen, lesson, description, is_side_by_side);
     }
 }
 
-/// The label beside the first lesson of a level, and beside the first incident.
+/// The level of a lesson, or that it is an incident.
 pub fn section_label(lesson: &Lesson) -> String {
     match (&lesson.incident, lesson.level) {
         (Some(_), _) => "incidents".to_owned(),
@@ -115,39 +84,24 @@ pub fn lesson_summary(lesson: &Lesson) -> String {
     }
 }
 
-/// The subject of a lesson, and its form.
-fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bool) {
+/// The subject of a lesson, and with `has_room` its steps.
+fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, has_room: bool) {
     let theme = pen.theme;
-    let mut y = area.y;
-    if !is_short {
-        pen.draw_text(area.x, y, area.width, &lesson.title, theme.bold(ColorRole::Text));
-        y += 2;
+    let action = if lesson.incident.is_some() { "starts it" } else { "reads it" };
+    let area = Panel::new(lesson.name.as_str()).with_keys([(glyphs::ENTER, action)]).draw(pen, area);
+    let area = if has_room { Rect { width: area.width.min(72), ..area } } else { area };
+    let mut y = pen.draw_paragraph(area, area.y, &lesson_summary(lesson), theme.fg(ColorRole::Text)) + 1;
+    if !has_room {
+        return;
     }
-    let mut line = |pen: &mut Pen<'_>, text: &str, role: ColorRole| {
-        for row in wrap(text, area.width.min(72)) {
-            if y < area.bottom() {
-                pen.draw_text(area.x, y, area.width, &row, theme.fg(role));
-                y += 1;
-            }
+
+    if lesson.incident.is_none() {
+        for (number, scene) in (1..).zip(&lesson.scenes) {
+            y = pen.draw_paragraph(area, y, &format!("{number}. {}", scene.title), theme.fg(ColorRole::Dim));
         }
-    };
-    line(pen, &lesson_summary(lesson), ColorRole::Text);
-    if !is_short {
-        line(pen, "", ColorRole::Text);
-        for (at, scene) in lesson.scenes.iter().enumerate().filter(|_| lesson.incident.is_none()) {
-            line(pen, &truncate_middle(&format!("{}  {}", at + 1, scene.title), area.width), ColorRole::Dim);
-        }
-        line(pen, "", ColorRole::Text);
-        let world = format!(
-            "It runs on {} of its own; your cluster keeps running.",
-            pluralize(u64::from(lesson.brokers), "broker")
-        );
-        line(pen, &world, ColorRole::Dim);
-        line(pen, "", ColorRole::Text);
+        y += 1;
     }
-    if y < area.bottom() {
-        let keys =
-            theme.styled_key_hint(glyphs::ENTER, if lesson.incident.is_some() { " starts it" } else { " reads it" });
-        pen.draw_styled(area.x, y, area.width, &keys);
-    }
+    let brokers = pluralize(u64::from(lesson.brokers), "broker");
+    let world = format!("It runs on {brokers} of its own; your cluster keeps running.");
+    pen.draw_paragraph(area, y, &world, theme.fg(ColorRole::Dim));
 }

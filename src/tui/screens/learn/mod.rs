@@ -18,11 +18,13 @@ pub use view::{
 
 pub(crate) use update::open_lesson;
 pub use update::{is_echo, visible_prose};
-pub(crate) use view::{draw_headline, layout_below_title, layout_for_lesson};
+pub(crate) use view::{answer_keys, draw_headline, layout_below_title, layout_for_lesson};
 
 use super::{ScreenSpec, wire};
 use crate::key_binding::{ScreenKeymap, key_binding};
+use crate::overlays::menu::Actions;
 use crate::screen::Screen;
+use crate::update::changes;
 use kafkarium_view::ExplanationSubject;
 
 /// The name, keys and handlers of the Learn screen.
@@ -44,11 +46,12 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     on_view: update::on_view,
     on_cluster_change: |model| model.learn.reset_lesson_state(),
     on_key: update::on_key,
-    on_paste: |model, text| model.learn.list.on_filter_paste(text),
-    filter_prompt: list::filter_prompt,
+    actions: |model| match model.view.lesson {
+        Some(_) => changes::broker_and_partition_actions(model),
+        None => Actions::default(),
+    },
     on_move: update::on_move,
     on_click: update::on_click,
     draw: view::draw,
-    draw_hints: view::draw_hints,
     ..super::DEFAULTS
 };

@@ -11,7 +11,7 @@ use crate::glyphs;
 use crate::headline;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
-use crate::pen::{Pen, styled, styled_width, width, wrap};
+use crate::pen::{Pen, styled, width, wrap};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text, has_large_letters};
 use crate::widgets::styled_text::StyledLine;
@@ -330,7 +330,6 @@ fn draw_key_hints(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: R
         LessonState::Asking => "let the clock run",
         _ => "continue",
     };
-    let mut row = Vec::new();
     let counts = [("0–9", "hands"), (glyphs::ENTER, "next choice"), ("Esc", "all counted")];
     let letters = choice_keys(model.learn.choice_count(lesson));
     let question_keys = [
@@ -339,9 +338,9 @@ fn draw_key_hints(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: R
         ("#", "count hands"),
         ("←", "back"),
         ("P", "leave"),
-        ("Ctrl-↑ ↓", "size"),
+        ("Ctrl-↑ Ctrl-↓", "size"),
     ];
-    let others = [(glyphs::ENTER, on), ("←", "back"), ("P", "leave presenter"), ("Ctrl-↑ ↓", "bigger, smaller")];
+    let others = [(glyphs::ENTER, on), ("←", "back"), ("P", "leave presenter"), ("Ctrl-↑ Ctrl-↓", "bigger, smaller")];
     let has_next_lesson = model.learn.course.last().is_some_and(|last| *last != lesson.lesson.name);
     let shown = match lesson.state {
         LessonState::Asking if model.learn.votes.choice_being_counted(lesson).is_some() => &counts[..],
@@ -349,10 +348,7 @@ fn draw_key_hints(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: R
         LessonState::Finished if !has_next_lesson => &others[1..],
         _ => &others[..],
     };
-    for (key, word) in shown {
-        row.extend(theme.styled_key_hint(format!("  {key}"), format!(" {word}")));
-    }
-    pen.draw_styled(area.x, y, area.width, &row);
+    let keys_end = pen.draw_keys(area.x + 2, y, area.width - 2, shown);
     let state = if lesson.is_waiting() {
         format!(" {} CLOCK STOPPED ", glyphs::HALTED)
     } else {
@@ -363,7 +359,7 @@ fn draw_key_hints(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: R
         styled(step, theme.fg(ColorRole::Dim)),
         styled(state, theme.badge_style(if lesson.is_waiting() { ColorRole::Lag } else { ColorRole::Sync })),
     ];
-    pen.draw_styled_right(area.x + styled_width(&row), area.right(), y, &right);
+    pen.draw_styled_right(keys_end, area.right(), y, &right);
 }
 
 #[cfg(test)]

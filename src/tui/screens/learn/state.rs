@@ -1,7 +1,7 @@
 //! The state of the Learn screen.
 
 use super::votes::QuizVotes;
-use crate::list::ListState;
+use crate::list::ListCursor;
 use crate::search::{lesson_matches, lesson_mentions};
 use kafkarium_lessons::lessons_and_incidents;
 use kafkarium_view::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
@@ -16,7 +16,7 @@ pub type LessonScores = BTreeMap<Arc<str>, (u32, u32)>;
 #[derive(Debug, Clone, Default)]
 pub struct LearnScreen {
     /// The lessons that match the filter, by index.
-    pub list: ListState<()>,
+    pub list: ListCursor,
     /// The finished lessons, with the number of right predictions and of all.
     pub scores: LessonScores,
     /// The first visible row of the text.
@@ -40,7 +40,7 @@ pub struct LearnScreen {
 impl LearnScreen {
     /// The lessons that match the filter.
     pub fn matching_lessons(&self) -> Vec<&'static Lesson> {
-        let filter = self.list.active_filter();
+        let filter = &self.list.filter;
         lessons_and_incidents()
             .map(|lesson| &**lesson)
             .filter(|lesson| lesson_matches(lesson, filter) || lesson_mentions(lesson, filter))
@@ -63,7 +63,6 @@ impl LearnScreen {
         let index = lessons_and_incidents().position(|lesson| lesson.name == name);
         if let Some(index) = index {
             self.list.filter.clear();
-            self.list.filter_input = None;
             self.list.index = index;
         }
     }

@@ -10,6 +10,7 @@ use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::key_binding::KeyAction;
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
+use crate::list::input::{move_in_focused, start_filter};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
@@ -25,7 +26,7 @@ use std::sync::Arc;
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
 pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
-    let Some(lesson) = &view.lesson else { return model.learn.list.on_filter_key(key).then(Vec::new) };
+    let lesson = view.lesson.as_ref()?;
     let is_control = key.modifiers.contains(KeyModifiers::CONTROL);
     if model.is_presenting && !is_control && awaits_answer(lesson) {
         let choices = model.learn.choice_count(lesson);
@@ -111,15 +112,7 @@ pub fn visible_prose(model: &Model) -> Vec<String> {
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
-        match to {
-            SelectionMove::Right => return open_or_advance_lesson(model),
-            SelectionMove::Left => {}
-            _ => {
-                let total = model.learn.matching_lessons().len();
-                model.learn.list.move_selection(to, total, 10, |_| Some(()));
-            }
-        }
-        return Vec::new();
+        return if to == SelectionMove::Right { open_or_advance_lesson(model) } else { move_in_focused(model, to) };
     };
     match to {
         SelectionMove::Right => return open_or_advance_lesson(model),
@@ -156,8 +149,7 @@ pub(super) fn open_search(model: &mut Model) -> Vec<Cmd> {
     if model.view.lesson.is_some() {
         return open_help(model);
     }
-    model.learn.list.start_filter_input();
-    Vec::new()
+    start_filter(model, &list::LESSONS)
 }
 
 /// Opens the selected lesson, or continues the open one.
@@ -261,16 +253,8 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
         Some(_) => ("Leave the incident?", "It is not solved yet".to_owned()),
         None => ("Leave the lesson?", format!("You are at step {step} of {steps}")),
     };
-    model.overlays.push(Dialog::Confirm(ConfirmDialog {
-        title: title.into(),
-        text: format!("{position}. It starts over when you open it again."),
-        kafka_command: String::new(),
-        key: 'q',
-        verb: "leave",
-        cmd,
-        confirmation: None,
-        is_exit_prompt: true,
-    }));
+    let text = format!("{position}. It starts over when you open it again.");
+    model.overlays.push(Dialog::Confirm(ConfirmDialog::new(title.into(), text, ("q", "leave"), cmd)));
     Vec::new()
 }
 
@@ -374,13 +358,10 @@ fn select_lesson_focus(model: &mut Model, focus: &LessonFocus) {
     }
 }
 
-/// A click selects a lesson or an answer.
+/// A click selects an answer.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
-    let Some(lesson) = &view.lesson else {
-        model.learn.list.index = list::lesson_index_at(&model.learn, frame, click.at)?;
-        return Some(if click.is_double { open_or_advance_lesson(model) } else { Vec::new() });
-    };
+    let lesson = view.lesson.as_ref()?;
     let area = look::layout_for_lesson(model, frame, lesson).text;
     if !awaits_answer(lesson) || !area.contains(click.at.into()) {
         return Some(Vec::new());

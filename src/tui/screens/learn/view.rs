@@ -3,32 +3,30 @@
 //!
 //! ```text
 //!  2 / 5  The leader dies   Who leads now?   ━━━━━━━━━━━───────────
-//! ╭─ The leader dies ──────────────────╮  orders-0 ─────────── stands still at 00:02.1 ──
-//! │ ✓ 1  The leader dies               │  OFFSET        0       1       2
-//! │ ▸ 2  Who leads now?                │  ✕ broker 2    ▏0      ▏1      ▏2
-//! │                                    │  ◆ broker 3    ▏0      ▏1
-//! │ The controller chose a copy …      │
-//! │ Predict                            │  Meanwhile ───────────────────────────────────
-//! │    a  The producer sends it again. │  shop       ✕ connection reset, 3 times
-//! ╰────────────────────────────────────╯
+//!  The leader dies ─────────────────   orders-0 ──────────────── paused at 00:02.1
+//!  ✓ 1  The leader dies                OFFSET        0       1       2
+//!  ▸ 2  Who leads now?                 ✕ broker 2    ▏0      ▏1      ▏2
+//!                                      ◆ broker 3    ▏0      ▏1
+//!  The controller chose a copy …
+//!  Predict                             Meanwhile ─────────────────────────────────
+//!     a  The producer sends it again.  shop       ✕ connection reset, 3 times
 //! ```
 //! Invariants: the right side is drawn by the code of the other screens. Drawing and keys share [`layout`].
 
 use super::text::{self, RenderedLesson};
-use super::{activity, keys, list, update};
+use super::{activity, list, update};
 use crate::glyphs;
-use crate::key_binding::ScreenKeymap;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::{format_cluster_time, pluralize};
 use crate::overlays::explain;
-use crate::pen::{Pen, StyledText, styled, styled_width};
+use crate::pen::{Pen, StyledText, styled, width};
+use crate::regions::Target;
 use crate::scene::SceneOptions;
 use crate::screen::Screen;
-use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::screenshot::{to_svg, without_blank_last_rows};
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
-use crate::widgets::hints::KeyHintRow;
+use crate::widgets::panel::Panel;
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_view::lesson_model::{LessonFocus, ShownLessonPart};
 use kafkarium_view::{ClusterView, ExplanationSubject, LessonState, LessonView};
@@ -38,7 +36,7 @@ use ratatui::layout::Rect;
 /// The areas of a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LessonLayout {
-    /// The text with its border, if it has one.
+    /// The text with its title, if it has one.
     pub panel: Rect,
     /// The steps of the lesson; no height if there is no room.
     pub steps: Rect,
@@ -63,10 +61,10 @@ pub(super) fn layout(frame: ScreenLayout, steps: usize) -> LessonLayout {
     let wide = if frame.width == WidthBreakpoint::Medium { 50 } else { text::MAX_WIDTH + 4 };
     let panel = Rect { width: wide, ..body };
     let inside = Rect {
-        x: panel.x + 2,
+        x: panel.x + 1,
         y: panel.y + 1,
         width: panel.width.saturating_sub(4),
-        height: panel.height.saturating_sub(2),
+        height: panel.height.saturating_sub(1),
     };
     let rows = u16::try_from(steps).unwrap_or(u16::MAX).saturating_add(1);
     let has_steps = steps > 1 && rows <= inside.height / 4;
@@ -162,7 +160,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     };
     let layout = layout_for_lesson(model, frame, lesson);
     if frame.width > WidthBreakpoint::Narrow && !model.is_in_page {
-        pen.draw_pane_border(layout.panel, &lesson.lesson.title, &[], true);
+        let panel = Rect { width: layout.text.width + 2, ..layout.panel };
+        Panel::new(lesson.lesson.title.as_str()).focused(true).draw(pen, panel);
         draw_steps(pen, lesson, layout.steps);
     }
     match (model.is_in_page, lesson.is_in_replay()) {
@@ -229,10 +228,9 @@ fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) 
         pen.draw_styled(area.x, y, area.width, row);
     }
     if below > 0 {
-        let more = pen.theme.styled_key_hint(glyphs::ENTER, " more ");
         let y = area.bottom().saturating_sub(1);
         pen.clear(Rect { y, height: 1, ..area }, ThemeBackgroundRole::Canvas);
-        pen.draw_styled(area.x, y, area.width, &more);
+        pen.draw_keys(area.x, y, area.width, &[(glyphs::ENTER, "more")]);
     }
 }
 
@@ -282,15 +280,25 @@ pub(super) fn draw_embedded_screen(
         let brokers = view.brokers.len() as u64;
         let are = if brokers == 1 { "is" } else { "are" };
         let text = format!("{} {are} about to start.", pluralize(brokers, "broker"));
-        let mut row = vec![styled(text, theme.fg(ColorRole::Dim))];
-        if !model.is_picture_only {
-            row.extend(theme.styled_key_hint("  ↵", " begins"));
-        }
-        let x = inner.body.x + inner.body.width.saturating_sub(styled_width(&row)) / 2;
-        pen.draw_styled(x, inner.body.y + inner.body.height / 2, inner.body.width, &row);
+        let keys = Vec::from_iter((!model.is_picture_only).then_some((glyphs::ENTER, "begins")));
+        let cells = width(&text) + if keys.is_empty() { 0 } else { 2 + pen.keys_width(&keys) };
+        let area = inner.body;
+        let y = area.y + area.height / 2;
+        let x = area.x + area.width.saturating_sub(cells) / 2;
+        let x = pen.draw_text(x, y, area.width, &text, theme.fg(ColorRole::Dim)) + 2;
+        pen.draw_keys(x, y, area.right().saturating_sub(x), &keys);
         return;
     }
-    let draw = screen_for_focus(&lesson.focus).spec().draw;
+    let draw = |pen: &mut Pen<'_>, model, view: &ClusterView, inner| {
+        let before = pen.regions.as_ref().map_or(0, |regions| regions.0.len());
+        (screen_for_focus(&lesson.focus).spec().draw)(pen, model, view, inner);
+
+        // The lists and keys of that screen do not work in a lesson. Those of brokers do.
+        if let Some(regions) = &mut pen.regions {
+            let added = regions.0.split_off(before);
+            regions.0.extend(added.into_iter().filter(|(_, target)| matches!(target, Target::BrokerKey(..))));
+        }
+    };
     if !lesson.awaits_prediction() {
         return draw(pen, model, view, inner);
     }
@@ -310,7 +318,7 @@ pub fn lesson_picture_svg(model: &Model) -> String {
         return scene.to_svg(&model.theme);
     }
     let mut buffer = Buffer::empty(model.area);
-    let mut pen = Pen { buffer: &mut buffer, theme: &model.theme };
+    let mut pen = Pen::new(&mut buffer, &model.theme);
     pen.clear(model.area, ThemeBackgroundRole::Canvas);
     if let Some(lesson) = &model.view.lesson {
         draw_embedded_screen(&mut pen, model, &model.view, lesson, frame);
@@ -361,22 +369,14 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Scree
     }
 }
 
-/// The hint row of this screen. The effect of a key takes all of it.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    if let Some(pending) = &model.pending_confirm {
-        let end = frame.area.right().saturating_sub(1);
-        return draw_confirm_hint(pen, pending, frame.area.x + 1, end, frame.hints);
+/// The letters of the answers and their label, while a question waits on the screen.
+pub(crate) fn answer_keys(model: &Model) -> Option<(String, &'static str)> {
+    let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn && !model.is_in_page)?;
+    if lesson.state != LessonState::Asking || lesson.is_away || !update::shows_choices(model, lesson) {
+        return None;
     }
-    let row = KeyHintRow::draw_global_keys(pen, frame);
-    let mut hints: Vec<(&str, &str)> = ScreenKeymap(keys::KEYS).hints(model);
-    let asking = view.lesson.as_ref().filter(|lesson| lesson.state == LessonState::Asking && !lesson.is_away);
-    let letters = asking
-        .filter(|lesson| update::shows_choices(model, lesson))
-        .map(|lesson| text::choice_keys(model.learn.choice_count(lesson)));
-    if let Some(letters) = letters.as_ref().filter(|_| !model.is_in_page) {
-        hints.insert(0, (letters, if asking.is_some_and(LessonView::conceals_cause) { "choose" } else { "predict" }));
-    }
-    row.draw_keys(pen, &hints);
+    let label = if lesson.conceals_cause() { "choose" } else { "predict" };
+    Some((text::choice_keys(model.learn.choice_count(lesson)), label))
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ pub(crate) use update::{on_view, open, open_at_offset, update_axis};
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
+use crate::update::changes;
 
 /// The name, keys and handlers of the Partition screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
@@ -28,10 +29,10 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     request: |model, want| want.partition_detail = update::detail_request(model),
     on_view,
     on_cluster_change: |model| model.partition = PartitionScreen::default(),
+    actions: changes::broker_and_partition_actions,
     on_move: update::on_move,
     on_click: update::on_click,
     on_wheel: update::on_wheel,
     draw: view::draw,
-    draw_hints: view::draw_hints,
     ..super::DEFAULTS
 };

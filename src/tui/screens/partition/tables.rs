@@ -4,14 +4,17 @@
 
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
+use crate::list::{Cell, Column, List};
 use crate::numbers::{UNKNOWN, format_offset, pluralize};
-use crate::pen::{Pen, styled, truncate_middle, width, wrap};
+use crate::pen::{Pen, width, wrap};
 use crate::theme::ColorRole;
+use crate::widgets::panel::Panel;
 use kafkarium_view::{
     BrokerId, ClusterView, PartitionDetailView, PartitionWriteState, ProducerDetailView, ReplicaLogView,
     ReplicaSyncStatus,
 };
-use ratatui::layout::Rect;
+use ratatui::layout::{Margin, Rect};
+use std::collections::BTreeSet;
 
 /// The number of tables, for steps through them if not all fit.
 pub(crate) const PANES: u8 = 3;
@@ -40,7 +43,7 @@ pub(super) fn draw_partition_tables(
     let first = if widths.len() == usize::from(PANES) { 0 } else { usize::from(pane % PANES) };
     let mut x = area.x;
     for (index, width) in widths.into_iter().enumerate() {
-        let table = Rect { x, width, ..area };
+        let table = Rect { x, width, ..area }.outer(Margin::new(1, 0));
         match (first + index) % usize::from(PANES) {
             0 => draw_epochs(pen, detail, table),
             1 => draw_replica_sets(pen, view, detail, table),
@@ -50,79 +53,41 @@ pub(super) fn draw_partition_tables(
     }
 }
 
-fn draw_heading(pen: &mut Pen<'_>, area: Rect, title: &str, details: &str) -> Rect {
-    let theme = pen.theme;
-    let details = [styled(details.to_owned(), theme.fg(ColorRole::Dim))];
-    pen.draw_heading(area, area.y, title.to_owned(), &details);
-    Rect { y: area.y + 1, height: area.height - 1, ..area }
+/// The start of each epoch on each replica, the newest epoch first. Differences from the leader are marked.
+fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
+    let Some(leader) = detail.leader_replica().or(detail.replicas.first()) else { return };
+    let epochs: BTreeSet<i32> =
+        detail.replicas.iter().flat_map(|replica| replica.epochs.iter()).map(|(epoch, _)| *epoch).collect();
+
+    let mut columns = vec![Column::picture("EPOCH", (5, 5), |pen, epoch: &i32, area| {
+        pen.draw_text(area.x, area.y, area.width, &format!("{epoch:^5}"), pen.theme.epoch_style(*epoch));
+    })];
+    for (replica, priority) in detail.replicas.iter().zip(1..=u8::MAX) {
+        let cell = move |epoch: &i32| epoch_start_cell(replica, leader, *epoch);
+        columns.push(Column::number(format!("broker {}", replica.broker), cell).priority(priority));
+    }
+
+    let reason = if detail.is_attached { "only brokers exchange them" } else { "no broker has reported yet" };
+    List::new(columns, epochs.into_iter().rev())
+        .titled(Panel::new("Leader epochs").with_note("start offset per replica"))
+        .if_empty(reason, ColorRole::Dim)
+        .draw(pen, area);
 }
 
-/// The start of each epoch on each replica. Differences from the leader are marked.
-fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
-    let theme = pen.theme;
-    let area = draw_heading(pen, area, "Leader epochs", "start offset per replica");
-    let Some(of_leader) = detail.leader_replica().or(detail.replicas.first()) else { return };
+fn epoch_start_cell(replica: &ReplicaLogView, leader: &ReplicaLogView, epoch: i32) -> Cell<'static> {
+    let own = epoch_start(&replica.epochs, epoch);
+    let of_leader = epoch_start(&leader.epochs, epoch);
+    let diverges = replica.diverges_at.is_some_and(|at| of_leader.or(own).is_some_and(|start| start >= at));
 
-    let mut epochs: Vec<i32> =
-        detail.replicas.iter().flat_map(|replica| replica.epochs.iter().map(|(epoch, _)| *epoch)).collect();
-    epochs.sort();
-    epochs.dedup();
-    if epochs.is_empty() {
-        let reason = if detail.is_attached { "only brokers exchange them" } else { "no broker has reported yet" };
-        pen.draw_text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
-        return;
-    }
-
-    let column = 12.min(area.width.saturating_sub(8) / u16::try_from(detail.replicas.len()).unwrap_or(1).max(1)).max(9);
-    let visible_replicas = usize::from(area.width.saturating_sub(7) / column);
-    pen.draw_text(area.x, area.y, 6, "EPOCH", theme.fg(ColorRole::Faint));
-    for (replica, index) in detail.replicas.iter().take(visible_replicas).zip(0_u16..) {
-        let end = area.x + 7 + (index + 1) * column;
-        pen.draw_text_right(
-            area.x,
-            end.saturating_sub(1),
-            area.y,
-            &format!("broker {}", replica.broker),
-            theme.fg(ColorRole::Faint),
-        );
-    }
-
-    // The newest epochs that fit.
-    let has_note = area.height >= 6;
-    let rows = usize::from(area.height.saturating_sub(1 + 2 * u16::from(has_note)));
-    let shown = &epochs[epochs.len().saturating_sub(rows)..];
-    for (epoch, y) in shown.iter().zip(area.y + 1..) {
-        pen.draw_text(area.x, y, 5, &format!("{epoch:^5}"), theme.epoch_style(*epoch));
-        let leader_start = epoch_start(&of_leader.epochs, *epoch);
-        let mut differs = false;
-        for (replica, index) in detail.replicas.iter().take(visible_replicas).zip(0_u16..) {
-            let end = (area.x + 7 + (index + 1) * column).saturating_sub(1);
-            let own = epoch_start(&replica.epochs, *epoch);
-            let diverges = replica.diverges_at.is_some_and(|at| leader_start.or(own).is_some_and(|start| start >= at));
-            let (text, style) = match own {
-                _ if replica.epochs.is_empty() => (UNKNOWN.to_owned(), theme.fg(ColorRole::Faint)),
-                Some(start) if own == leader_start => (format_offset(start), theme.fg(ColorRole::Text)),
-                Some(start) if diverges => (format_offset(start), theme.bold(ColorRole::Dead)),
-                Some(start) => (format_offset(start), theme.fg(ColorRole::Dim)),
-                None if diverges => ("missing".to_owned(), theme.bold(ColorRole::Dead)),
-                None => ("not yet".to_owned(), theme.fg(ColorRole::Faint)),
-            };
-            differs |= diverges && own != leader_start;
-            pen.draw_text_right(area.x + 6, end, y, &text, style);
+    match own {
+        _ if replica.epochs.is_empty() => Cell::new(UNKNOWN, ColorRole::Faint),
+        Some(start) if own == of_leader => Cell::new(format_offset(start), ColorRole::Text),
+        Some(start) if diverges => {
+            Cell::new(format_offset(start), ColorRole::Dead).with_glyph(glyphs::DEAD, ColorRole::Dead)
         }
-
-        if differs {
-            let x = area.x + 7 + column * u16::try_from(visible_replicas.min(detail.replicas.len())).unwrap_or(1);
-            if x + 9 <= area.right() {
-                pen.draw_text(x, y, 9, "◂ differs", theme.fg(ColorRole::Dead));
-            }
-        }
-    }
-
-    if has_note {
-        let text = "Equal starts mean equal records.";
-        let y = area.y + 2 + u16::try_from(shown.len()).unwrap_or(0);
-        pen.draw_text(area.x, y, area.width, text, theme.fg(ColorRole::Dim));
+        Some(start) => Cell::new(format_offset(start), ColorRole::Dim),
+        None if diverges => Cell::new("missing", ColorRole::Dead).bold_if(true),
+        None => Cell::new("not yet", ColorRole::Faint),
     }
 }
 
@@ -198,7 +163,7 @@ fn replica_set_rows(view: &ClusterView, detail: &PartitionDetailView) -> Vec<Rep
 fn draw_replica_sets(pen: &mut Pen<'_>, view: &ClusterView, detail: &PartitionDetailView, area: Rect) {
     const LABEL_CELLS: u16 = 11;
     let theme = pen.theme;
-    let area = draw_heading(pen, area, "Replica sets", "");
+    let area = Panel::new("Replica sets").draw(pen, area);
     let mut rows = replica_set_rows(view, detail);
     let value_cells = rows.iter().map(|row| width(&row.value)).max().unwrap_or(0).max(3);
 
@@ -228,44 +193,42 @@ fn is_down(role: ReplicaSyncStatus) -> bool {
 
 /// The producers and their transactions.
 fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
-    let theme = pen.theme;
-    let count = detail.producer_count.filter(|count| *count > 0).map(|count| pluralize(count as u64, "producer"));
-    let area = draw_heading(pen, area, "Producers", count.as_deref().unwrap_or_default());
-    if detail.producers.is_empty() {
-        let text = match detail.producer_count {
-            Some(_) => "None is idempotent, so a retry may write a record twice.",
-            None => "no leader has reported them",
-        };
-        pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
-        return;
-    }
+    let number = |heading, value: fn(&ProducerDetailView) -> Option<i64>, format: fn(i64) -> String| {
+        Column::number(heading, move |producer: &&ProducerDetailView| {
+            Cell::number(value(producer), format, ColorRole::Text)
+        })
+    };
+    let plain = |number: i64| number.to_string();
+    let columns = vec![
+        number("ID", |producer| Some(producer.state.summary.producer_id), plain),
+        number("EPOCH", |producer| Some(producer.state.summary.producer_epoch.into()), plain),
+        number(
+            "SEQUENCE",
+            |producer| Some(producer.state.summary.last_sequence.into()).filter(|last| *last >= 0),
+            plain,
+        ),
+        number("OFFSET", |producer| producer.state.last_offset, format_offset),
+        Column::text("TRANSACTION", 12, |producer: &&ProducerDetailView| transaction_cell(producer)),
+    ];
 
-    let heads = [("ID", 0), ("EPOCH", 9), ("LAST SEQ", 16), ("OFFSET", 26), ("TRANSACTION", 37)];
-    for (head, at) in heads {
-        pen.draw_text(area.x + at, area.y, area.width.saturating_sub(at), head, theme.fg(ColorRole::Faint));
-    }
-
-    for (producer, y) in detail.producers.iter().zip(area.y + 1..area.bottom()) {
-        let known = &producer.state.summary;
-        pen.draw_text(area.x, y, 9, &known.producer_id.to_string(), theme.bold(ColorRole::Text));
-        pen.draw_text(area.x + 9, y, 6, &known.producer_epoch.to_string(), theme.fg(ColorRole::Text));
-        let sequence = if known.last_sequence < 0 { UNKNOWN.to_owned() } else { known.last_sequence.to_string() };
-        pen.draw_text(area.x + 16, y, 9, &sequence, theme.fg(ColorRole::Text));
-        let at = producer.state.last_offset.map_or(UNKNOWN.to_owned(), format_offset);
-        pen.draw_text(area.x + 26, y, 10, &at, theme.fg(ColorRole::Text));
-        let cells = area.width.saturating_sub(37);
-        let (text, role) = transaction_status(producer, cells);
-        pen.draw_text(area.x + 37, y, cells, &text, theme.fg(role));
-    }
+    let empty_text = match detail.producer_count {
+        Some(_) => "None is idempotent, so a retry may write a record twice.",
+        None => "no leader has reported them",
+    };
+    let total = detail.producer_count.unwrap_or(0).max(detail.producers.len());
+    List::new(columns, &detail.producers)
+        .window(0, if detail.producers.is_empty() { 0 } else { total })
+        .titled(Panel::new("Producers"))
+        .if_empty(empty_text, ColorRole::Dim)
+        .draw(pen, area);
 }
 
-fn transaction_status(producer: &ProducerDetailView, cells: u16) -> (String, ColorRole) {
-    let id = producer.transactional_id.as_ref().map(|id| truncate_middle(id, cells / 2).into_owned());
-    match (id, producer.state.summary.transaction_start_offset()) {
-        (Some(id), Some(first)) => (format!("{id} open, first {}", format_offset(first)), ColorRole::Lag),
-        (None, Some(first)) => (format!("open, first {}", format_offset(first)), ColorRole::Lag),
-        (Some(id), None) => (format!("{id}, none open"), ColorRole::Dim),
-        (None, None) => ("– idempotent".to_owned(), ColorRole::Dim),
+fn transaction_cell(producer: &ProducerDetailView) -> Cell<'static> {
+    match (&producer.transactional_id, producer.state.summary.transaction_start_offset()) {
+        (Some(id), Some(first)) => Cell::new(format!("open from {}: {id}", format_offset(first)), ColorRole::Lag),
+        (None, Some(first)) => Cell::new(format!("open from {}", format_offset(first)), ColorRole::Lag),
+        (Some(id), None) => Cell::new(format!("none open: {id}"), ColorRole::Dim),
+        (None, None) => Cell::new("– idempotent", ColorRole::Dim),
     }
 }
 

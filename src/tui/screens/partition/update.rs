@@ -50,8 +50,7 @@ pub(super) fn prompt_offset(model: &mut Model) -> Vec<Cmd> {
 /// Opens the filter of the list, to find another partition.
 pub(super) fn open_partition_filter(model: &mut Model) -> Vec<Cmd> {
     model.screen = Screen::Cluster;
-    model.cluster.list.start_filter_input();
-    Vec::new()
+    vec![Cmd::Press("/")]
 }
 
 /// Shows another table first, `by` further.
@@ -79,7 +78,7 @@ pub(crate) fn open(model: &mut Model) -> Vec<Cmd> {
     }
     model.screen = Screen::Partition;
     model.cluster.focus_partitions();
-    model.cluster.list.filter_input = None;
+    model.filter_input = None;
     model.pending_confirm = None;
     follow_log_end(model);
     Vec::new()
@@ -242,18 +241,12 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
     match view::hit_test(model, detail, frame, click.at.into()) {
         PartitionClickTarget::Replica(broker) => {
             model.cluster.broker = Some(broker);
-            return Some(match click.is_double {
-                true => changes::open_actions(model),
-                false => changes::request_broker_forecast(model),
-            });
+            Some(if click.is_double { vec![Cmd::Press("x")] } else { changes::request_broker_forecast(model) })
         }
-        PartitionClickTarget::Previous => select_adjacent_partition(model, false),
-        PartitionClickTarget::Next => select_adjacent_partition(model, true),
-        PartitionClickTarget::Truncation => return Some(replay_truncation(model)),
-        PartitionClickTarget::Tables => return Some(cycle_tables(model, 1)),
-        PartitionClickTarget::Nothing => return None,
+        PartitionClickTarget::Truncation => Some(replay_truncation(model)),
+        PartitionClickTarget::Tables => Some(cycle_tables(model, 1)),
+        PartitionClickTarget::Nothing => None,
     }
-    Some(Vec::new())
 }
 
 /// The visible range of offsets.

@@ -12,16 +12,13 @@
 
 use super::layout::{PartitionScreenLayout, current_layout};
 use super::tables::format_broker_ids;
-use super::{PartitionScreen, keys, tables, tracks, truncation};
+use super::{PartitionScreen, tables, tracks, truncation};
 use crate::glyphs;
-use crate::key_binding::ScreenKeymap;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_offset, pluralize};
-use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
-use crate::screens::confirm_hint::draw_confirm_hint;
+use crate::pen::{Pen, StyledText, styled, styled_width, truncate_partition_name, width};
 use crate::theme::{ColorRole, Theme};
-use crate::widgets::hints::KeyHintRow;
 use crate::widgets::offset_axis::OffsetAxis;
 use kafkarium_view::{BrokerId, ClusterView, PartitionDetailView, ViewTimeMode};
 use ratatui::layout::{Position, Rect};
@@ -30,10 +27,6 @@ use ratatui::layout::{Position, Rect};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PartitionClickTarget {
     Replica(BrokerId),
-    /// The partition before.
-    Previous,
-    /// The partition after.
-    Next,
     /// The steps of a truncation.
     Truncation,
     Tables,
@@ -48,18 +41,8 @@ pub(super) fn hit_test(
     frame: ScreenLayout,
     at: Position,
 ) -> PartitionClickTarget {
-    let Position { x, y } = at;
+    let y = at.y;
     let layout = current_layout(model, detail, frame);
-
-    // An arrow and its blanks are three cells at each side of the name.
-    let name_end = frame.body.x + 3 + width(&detail.name.to_string());
-    if y == layout.title {
-        return match x {
-            x if x < frame.body.x + 3 => PartitionClickTarget::Previous,
-            x if x >= name_end && x < name_end + 3 => PartitionClickTarget::Next,
-            _ => PartitionClickTarget::Nothing,
-        };
-    }
 
     if let Some(track) = layout.tracks.iter().find(|track| (track.y..track.y + track.height).contains(&y)) {
         return PartitionClickTarget::Replica(detail.replicas[track.index].broker);
@@ -132,7 +115,21 @@ fn draw_summary(
     let theme = pen.theme;
     let x = frame.body.x + 1;
     let end = frame.body.right().saturating_sub(1);
-    let free_from = pen.draw_styled(x, layout.title, end.saturating_sub(x), &summary_pieces(theme, detail, frame)) + 2;
+    let numbers = summary_pieces(theme, detail, frame);
+    let name = detail.name.to_string();
+    let name =
+        truncate_partition_name(&name, (end - x).saturating_sub(styled_width(&numbers) + 4).max(frame.body.width / 3));
+
+    let arrow = |exists: bool| theme.bold(if exists { ColorRole::Focus } else { ColorRole::Line });
+    let title = [
+        styled("‹ ", arrow(detail.previous.is_some())),
+        styled(name, theme.bold(ColorRole::Text)),
+        styled(" ›", arrow(detail.next.is_some())),
+    ];
+    let title_end = pen.draw_styled(x, layout.title, end - x, &title);
+    pen.record_key(Rect::new(x - 1, layout.title, 3, 1), "h");
+    pen.record_key(Rect::new(title_end - 2, layout.title, 3, 1), "l");
+    let free_from = pen.draw_styled(title_end, layout.title, end - title_end, &numbers) + 2;
 
     let notes = ["batches not recorded, because this screen was closed", "batches not recorded", "not recorded"];
     if is_unrecorded && let Some(note) = notes.into_iter().find(|note| free_from + width(note) <= end) {
@@ -147,22 +144,14 @@ fn draw_summary(
     pen.draw_styled_right(free_from, end, layout.title, &legend);
 }
 
-/// The name, leader, epoch, ISR and high watermark of a partition.
+/// The leader, epoch, ISR and high watermark of a partition.
 fn summary_pieces(theme: &Theme, detail: &PartitionDetailView, frame: ScreenLayout) -> Vec<StyledText<'static>> {
     let dim = theme.fg(ColorRole::Dim);
     let strong = theme.bold(ColorRole::Text);
     let is_narrow = frame.width == WidthBreakpoint::Narrow;
     let gap = if is_narrow { "  " } else { "   " };
 
-    let arrow = |exists: bool| theme.bold(if exists { ColorRole::Focus } else { ColorRole::Line });
-    let name = detail.name.to_string();
-    let mut pieces = vec![
-        styled("‹ ", arrow(detail.previous.is_some())),
-        styled(truncate_middle(&name, frame.body.width / 3).into_owned(), strong),
-        styled(" ›", arrow(detail.next.is_some())),
-        styled(gap, dim),
-    ];
-
+    let mut pieces = vec![styled(gap, dim)];
     match detail.leader {
         Some(leader) => {
             pieces.push(styled(if is_narrow { "◆ " } else { "◆ leader " }, theme.fg(ColorRole::Lead)));
@@ -218,13 +207,4 @@ fn legend_pieces(theme: &Theme, detail: &PartitionDetailView, axis: &OffsetAxis)
     }
     legend.push(styled(scale, theme.fg(ColorRole::Text)));
     legend
-}
-
-/// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
-    let row = KeyHintRow::draw_global_keys(pen, frame);
-    match &model.pending_confirm {
-        Some(pending) => draw_confirm_hint(pen, pending, row.x, row.until, row.y),
-        None => row.draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model)),
-    }
 }

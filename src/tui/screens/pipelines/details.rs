@@ -2,9 +2,11 @@
 
 use super::SelectablePipelineNode;
 use crate::glyphs;
-use crate::numbers::{UNKNOWN, format_bytes, format_count, format_duration, format_lag, pluralize};
-use crate::pen::{Pen, truncate_middle, wrap};
+use crate::list::{Cell, Column, List};
+use crate::numbers::{format_bytes, format_count, format_duration, format_lag, pluralize};
+use crate::pen::{Pen, wrap};
 use crate::theme::ColorRole;
+use crate::widgets::panel::Panel;
 use kafkarium_view::{
     ClusterView, PartitionSeverity, PipelineApplication, PipelineEdge, PipelineGraph, PipelineTopic,
     labeled_client_metrics,
@@ -49,7 +51,7 @@ pub(super) fn node_kind(pipelines: &PipelineGraph, node: &SelectablePipelineNode
 pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineNode) -> String {
     match node {
         SelectablePipelineNode::Topic(name) => find_topic(pipelines, name).map_or_else(String::new, |topic| {
-            let parts = pluralize(topic.partitions as u64, "part");
+            let parts = pluralize(topic.partitions as u64, "partition");
             match topic.severity {
                 PartitionSeverity::Healthy => parts,
                 PartitionSeverity::NoLeader => format!("{parts}, no leader"),
@@ -168,51 +170,39 @@ fn topic_lines(view: &ClusterView, pipelines: &PipelineGraph, topic: &PipelineTo
     ]
 }
 
-/// The columns of [`draw_traffic`]: heading and cells.
-const COLUMNS: [(&str, u16); 4] = [("RECORDS/S", 11), ("BYTES/S", 10), ("WAIT", 8), ("AGE", 9)];
+/// What an application does with a topic.
+struct TrafficRow<'a> {
+    verb: &'static str,
+    /// The end that is not selected.
+    other: &'a str,
+    edge: &'a PipelineEdge,
+}
 
 /// Draws the traffic between an item and its neighbours.
 pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &SelectablePipelineNode, area: Rect) {
-    let theme = pen.theme;
-    let numbers: u16 = COLUMNS.iter().map(|(_, cells)| cells).sum();
-    let name_cells = area.width.saturating_sub(numbers + 8);
-    let mut x = area.x + 8 + name_cells;
-    for (heading, cells) in COLUMNS {
-        pen.draw_text_right(x, x + cells, area.y, heading, theme.fg(ColorRole::Faint));
-        x += cells;
+    let mut rows = Vec::new();
+    for application in &pipelines.applications {
+        let reads = application.reads.iter().map(|edge| ("reads", edge));
+        for (verb, edge) in reads.chain(application.writes.iter().map(|edge| ("writes", edge))) {
+            let other = match node {
+                SelectablePipelineNode::Application(name) if *name == application.name && !edge.own => &edge.topic,
+                SelectablePipelineNode::Topic(name) if *name == edge.topic => &application.name,
+                _ => continue,
+            };
+            rows.push(TrafficRow { verb, other, edge });
+        }
     }
-    let of_one =
-        |one: &PipelineApplication, is_wanted: &dyn Fn(&PipelineEdge) -> bool| -> Vec<(&'static str, PipelineEdge)> {
-            let reads = one.reads.iter().map(|edge| ("reads", edge));
-            let all = reads.chain(one.writes.iter().map(|edge| ("writes", edge)));
-            all.filter(|(_, edge)| is_wanted(edge)).map(|(verb, edge)| (verb, edge.clone())).collect()
-        };
-    let rows: Vec<(&str, String, PipelineEdge)> = match node {
-        SelectablePipelineNode::Application(name) => {
-            let rows = pipelines.application(name).map(|one| of_one(one, &|edge| !edge.own)).unwrap_or_default();
-            rows.into_iter().map(|(verb, edge)| (verb, edge.topic.to_string(), edge)).collect()
-        }
-        SelectablePipelineNode::Topic(name) => {
-            let all = pipelines.applications.iter();
-            let rows =
-                all.flat_map(|one| of_one(one, &|edge| edge.topic == *name).into_iter().map(move |row| (one, row)));
-            rows.map(|(one, (verb, edge))| (verb, one.name.to_string(), edge)).collect()
-        }
+
+    let number = |heading, value: fn(&PipelineEdge) -> Option<u64>, format: fn(u64) -> String| {
+        Column::number(heading, move |row: &TrafficRow<'_>| Cell::number(value(row.edge), format, ColorRole::Text))
     };
-    for ((verb, name, edge), y) in rows.iter().zip(area.y + 1..area.bottom()) {
-        pen.draw_text(area.x, y, 8, verb, theme.fg(ColorRole::Dim));
-        pen.draw_text(area.x + 8, y, name_cells, &truncate_middle(name, name_cells), theme.fg(ColorRole::Text));
-        let or_unknown = |number: Option<u64>, text: fn(u64) -> String| number.map_or_else(|| UNKNOWN.to_owned(), text);
-        let values = [
-            or_unknown(edge.records_per_s, format_count),
-            or_unknown(edge.bytes_per_s, format_bytes),
-            or_unknown(edge.waits, format_count),
-            or_unknown(edge.age_ms, format_duration),
-        ];
-        let mut x = area.x + 8 + name_cells;
-        for ((_, cells), value) in COLUMNS.into_iter().zip(values) {
-            pen.draw_text_right(x, x + cells, y, &value, theme.fg(ColorRole::Text));
-            x += cells;
-        }
-    }
+    let columns = vec![
+        Column::word("", |row: &TrafficRow<'_>| Cell::new(row.verb, ColorRole::Dim)),
+        Column::name("", |row: &TrafficRow<'_>| Cell::new(row.other, ColorRole::Text)).preferring(30),
+        number("RECORDS/S", |edge| edge.records_per_s, format_count),
+        number("BYTES/S", |edge| edge.bytes_per_s, format_bytes).priority(2),
+        number("LAG", |edge| edge.waits, format_count),
+        number("AGE", |edge| edge.age_ms, format_duration).priority(1),
+    ];
+    List::new(columns, rows).titled(Panel::new("Traffic")).draw(pen, area);
 }

@@ -2,21 +2,30 @@
 
 use super::update;
 use crate::key_binding::{KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding};
+use crate::list::input::start_filter;
 use crate::screens::dismiss_or_show_cluster;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only_binding("h j k l", "select").with_hint(1, "hjkl", |_| "step"),
-    key_binding("↵", "open the group or topic", update::open_selected).with_hint(2, "↵", update::enter_key_hint),
+    help_only_binding("h j k l", "select"),
+    key_binding("↵", "open the group or topic", update::open_selected)
+        .with_hint(2, "↵", update::enter_key_hint)
+        .in_menu_if(|model| !update::enter_key_hint(model).is_empty()),
     key_binding("b", "browse the topic's records", update::browse_topic)
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
-        .with_hint(3, "b", update::browse_key_hint),
+        .with_hint(3, "b", update::browse_key_hint)
+        .in_menu_if(|model| !update::browse_key_hint(model).is_empty()),
     key_binding("t", "input and output records", update::toggle_record_sampling)
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
-        .with_hint(4, "t", update::sampling_hint),
-    key_binding("/", "search", update::open_search).overriding_global().with_hint(5, "/", |_| "find"),
+        .with_hint(4, "t", update::sampling_hint)
+        .in_menu_if(|model| !update::sampling_hint(model).is_empty()),
+    key_binding("/", "search", |model| start_filter(model, &update::NODES)).overriding_global().with_hint(
+        5,
+        "/",
+        |_| "find",
+    ),
     pause_hint_binding(6),
-    key_binding("Esc", "", dismiss_or_show_cluster).with_hint(7, "Esc", |_| "cluster"),
+    key_binding("Esc", "", dismiss_or_show_cluster).with_hint(7, "Esc", |_| "back"),
 ];

@@ -6,25 +6,26 @@
 //!     ≡ orders               620/s              6 partitions
 //!       ƒ billing            410/s  1,980 wait  2 members
 //! ```
-//! Invariants: each item has one row, under the first one that it gets records from. Items without a row are counted.
+//! Invariants: each item has one row, under the first one that it gets records from.
 
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::records::sampled_application;
+use super::update::NODES;
 use super::{SelectablePipelineNode, details, records};
 use crate::layout::ScreenLayout;
-use crate::list::{VisibleListRange, visible_range};
+use crate::list::{Cell, Column, List, ListFocus};
 use crate::model::Model;
 use crate::numbers::{LOADING, format_count, format_lag};
-use crate::pen::{Pen, truncate_middle};
-use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::pen::Pen;
+use crate::theme::ColorRole;
+use crate::widgets::panel::{Panel, stack};
 use kafkarium_view::{ClusterView, PipelineEdge, PipelineGraph};
-use ratatui::layout::Rect;
 use std::collections::BTreeSet;
 
-/// Cells of an indented name, of a rate, and of the number of waiting records.
-const NAME_CELLS: u16 = 30;
-const RATE_CELLS: u16 = 9;
-const LAG_CELLS: u16 = 13;
+/// The rows that the details keep below a long list.
+const DETAIL_ROWS: u16 = 6;
+/// Deeper items are not indented further.
+const DEPTH_MAX: u16 = 6;
 
 /// A row of the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,26 +81,6 @@ pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
     rows
 }
 
-/// The visible part of the list: the details of the selected item need some rows.
-fn visible_rows(rows: &[PipelineTreeRow], selected: &SelectablePipelineNode, frame: ScreenLayout) -> VisibleListRange {
-    let capacity = usize::from((frame.body.height * 3 / 5).max(frame.body.height.saturating_sub(9)));
-    let at = rows.iter().position(|row| row.node == *selected).unwrap_or(0);
-    visible_range(0, at, capacity.max(1), rows.len())
-}
-
-/// The item at a cell.
-pub(super) fn node_at(
-    plan: &PipelineGraphLayout,
-    selected: &SelectablePipelineNode,
-    frame: ScreenLayout,
-    (_, y): (u16, u16),
-) -> Option<SelectablePipelineNode> {
-    let rows = build_rows(plan);
-    let shown = visible_rows(&rows, selected, frame);
-    let at = usize::from(y.checked_sub(frame.body.y)?);
-    rows.into_iter().skip(shown.first).take(shown.count).nth(at).map(|row| row.node)
-}
-
 /// The traffic from one item to the next.
 fn edge_between<'a>(
     pipelines: &'a PipelineGraph,
@@ -129,6 +110,29 @@ fn row_summary<'a>(pipelines: &'a PipelineGraph, row: &PipelineTreeRow) -> (Opti
     (writes.first().copied(), topics)
 }
 
+fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
+    vec![
+        Column::name("NAME", |row: &PipelineTreeRow| {
+            let (glyph, role) = details::node_glyph(pipelines, &row.node);
+            let indented = format!("{}{glyph}", " ".repeat(row.depth.min(DEPTH_MAX).into()));
+            Cell::new(row.node.name().to_string(), ColorRole::Text).with_glyph(indented, role)
+        })
+        .preferring(50),
+        Column::number("RECORDS/S", |row: &PipelineTreeRow| {
+            let edge = row_summary(pipelines, row).0;
+            let rate = edge.map(|edge| edge.records_per_s.map_or_else(|| LOADING.to_owned(), format_lag));
+            Cell::new(rate.unwrap_or_default(), ColorRole::Sync)
+        }),
+        Column::number("LAG", |row: &PipelineTreeRow| {
+            let lag = row_summary(pipelines, row).0.and_then(|edge| edge.waits).filter(|lag| *lag > 0);
+            Cell::new(lag.map(format_count).unwrap_or_default(), ColorRole::Lag)
+        })
+        .at_least(6),
+        Column::text("", 12, |row: &PipelineTreeRow| Cell::new(row_summary(pipelines, row).1, ColorRole::Dim))
+            .priority(1),
+    ]
+}
+
 /// Draws the list, and the details of the selected item.
 pub(super) fn draw_list_and_details(
     pen: &mut Pen<'_>,
@@ -137,51 +141,24 @@ pub(super) fn draw_list_and_details(
     selected: &SelectablePipelineNode,
     frame: ScreenLayout,
 ) {
-    let theme = pen.theme;
     let Some(pipelines) = view.pipelines.as_deref() else { return };
-    let rows = build_rows(&PipelineGraphLayout::new(pipelines));
-    let shown = visible_rows(&rows, selected, frame);
-    let area = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
-    let mut y = area.y;
-    for row in rows.iter().skip(shown.first).take(shown.count) {
-        let is_selected = row.node == *selected;
-        if is_selected {
-            pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
-        }
-        let (glyph, role) = details::node_glyph(pipelines, &row.node);
-        let x = area.x + 1 + 2 * row.depth.min(6);
-        pen.draw_text(x, y, 1, glyph, theme.bold(role));
-        let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
-        let cells = (area.x + NAME_CELLS).saturating_sub(x + 2);
-        pen.draw_text(x + 2, y, cells, &truncate_middle(row.node.name(), cells), style);
-        let (edge, text) = row_summary(pipelines, row);
-        let mut at = area.x + NAME_CELLS;
-        if let Some(edge) = edge {
-            let rate = edge.records_per_s.map_or_else(|| LOADING.to_owned(), |rate| format!("{}/s", format_lag(rate)));
-            pen.draw_text_right(at, at + RATE_CELLS, y, &rate, theme.fg(ColorRole::Sync));
-            if let Some(waits) = edge.waits.filter(|waits| *waits > 0) {
-                pen.draw_text(
-                    at + RATE_CELLS + 2,
-                    y,
-                    LAG_CELLS,
-                    &format!("{} wait", format_count(waits)),
-                    theme.fg(ColorRole::Lag),
-                );
-            }
-        }
-        at += RATE_CELLS + LAG_CELLS;
-        pen.draw_text(at, y, area.right().saturating_sub(at), &text, theme.fg(ColorRole::Dim));
-        y += 1;
-    }
-    pen.draw_hidden_row_count(area.x + 1, y, area.width, shown.below);
-    y += u16::from(shown.below > 0);
-    let below = Rect { y, height: area.bottom().saturating_sub(y), ..area };
-    if below.height > 1 {
-        pen.draw_heading(below, below.y, selected.name().to_string(), &[]);
-        let inside = Rect { y: below.y + 1, height: below.height - 1, ..below };
-        match sampled_application(model, selected) {
-            Some((tapping, name)) => records::draw_sampled_records(pen, view, tapping, name, inside),
-            None => details::draw_node_details(pen, view, pipelines, selected, inside),
-        }
+    let plan = PipelineGraphLayout::new(pipelines);
+    let rows = build_rows(&plan);
+    let index = rows.iter().position(|row| row.node == *selected).unwrap_or(0);
+    let omitted = if plan.omitted > 0 { format!("{} quieter ones are left out", plan.omitted) } else { String::new() };
+    let list = List::new(columns(pipelines), rows)
+        .with_cursor(&model.pipelines.list, index)
+        .interactive(&NODES, ListFocus::Focused)
+        .titled(Panel::new("Producers and consumers").with_note(omitted))
+        .name_shown_elsewhere(true);
+
+    let detail_rows = DETAIL_ROWS.min(frame.body.height / 3);
+    let [above, below] = stack(frame.body, [(1, detail_rows), (0, list.full_height()), (1, u16::MAX)]);
+    list.draw(pen, above);
+
+    let inside = Panel::new(&**selected.name()).draw(pen, below);
+    match sampled_application(model, selected) {
+        Some((sampling, name)) => records::draw_sampled_records(pen, view, sampling, name, inside),
+        None => details::draw_node_details(pen, view, pipelines, selected, inside),
     }
 }

@@ -6,18 +6,17 @@
 
 use super::SelectablePipelineNode;
 use super::state::PipelineSamplePaneState;
+use crate::list::{Cell, Column, List};
 use crate::model::Model;
-use crate::pen::{Pen, to_single_line, truncate_at_word_boundary, truncate_middle, width};
+use crate::pen::{Pen, to_single_line, truncate_at_word_boundary};
 use crate::screens::records::format_timestamp;
 use crate::theme::ColorRole;
 use crate::widgets::json;
 use kafkarium_view::ClusterView;
 use kafkarium_view::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
-use ratatui::layout::Rect;
+use ratatui::layout::{Margin, Rect};
 use serde_json::Value;
 
-/// Cells of a key, at most.
-const KEY_CELLS: u16 = 14;
 /// The text if no record was read or written.
 const NO_RECORD: &str = "–";
 
@@ -68,67 +67,39 @@ fn draw_notice(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
 }
 
 fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &PipelineRecordSample, area: Rect) {
-    let theme = pen.theme;
-    let one_of =
-        |passage: &PipelineRecordPair| passage.before.clone().or_else(|| passage.after.clone()).unwrap_or_default();
-    let time_and_key = |passage: &PipelineRecordPair| {
-        let record = one_of(passage);
-        // The records are recent, so hours and minutes are known.
-        let time = format_timestamp(view, record.timestamp).rsplit(':').next().unwrap_or_default().to_owned();
-        (time, record.key.as_deref().map_or_else(|| NO_RECORD.to_owned(), to_single_line))
-    };
-    let rows: Vec<(String, String)> = tap.passages.iter().take(area.height.into()).map(time_and_key).collect();
-    let widest = |cells: fn(&(String, String)) -> &String| rows.iter().map(|row| width(cells(row))).max().unwrap_or(0);
-    let time_cells = widest(|row| &row.0).max(4);
-    let key_cells = widest(|row| &row.1).clamp(3, KEY_CELLS);
-    let key_at = area.x + time_cells + 2;
-    let before_at = key_at + key_cells + 2;
-    let is_split = !tap.reads.is_empty() && !tap.writes.is_empty();
-    let room = area.right().saturating_sub(before_at);
-    let cells = if is_split { room.saturating_sub(3) / 2 } else { room };
-    let after_at = if is_split { before_at + cells + 3 } else { before_at };
-    let heads = [(area.x, "TIME"), (key_at, "KEY"), (before_at, "READ"), (after_at, "WRITTEN")];
-    for (x, head) in
-        heads.into_iter().filter(|(x, head)| is_split || *x != before_at || (*head == "READ") == tap.writes.is_empty())
-    {
-        pen.draw_text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
+    fn first_record(pair: &PipelineRecordPair) -> Option<&SampledPipelineRecord> {
+        pair.before.as_ref().or(pair.after.as_ref())
     }
-    for ((passage, (time, key)), y) in tap.passages.iter().zip(&rows).zip(area.y + 1..area.bottom()) {
-        pen.draw_text(area.x, y, time_cells, time, theme.fg(ColorRole::Dim));
-        pen.draw_text(key_at, y, key_cells, &truncate_middle(key, key_cells), theme.fg(ColorRole::Client));
-        if is_split || tap.writes.is_empty() {
-            let before = passage
-                .before
-                .as_ref()
-                .map_or_else(|| NO_RECORD.to_owned(), |record| format_value(record.value.as_deref()));
-            pen.draw_text(before_at, y, cells, &truncate_text(&before, cells), theme.fg(ColorRole::Text));
-        }
-        if is_split {
-            pen.draw_text(after_at - 2, y, 1, "►", theme.fg(ColorRole::Focus));
-        }
-        if !tap.writes.is_empty() {
-            let (text, role) = match (&passage.before, &passage.after) {
-                (_, None) => (NO_RECORD.to_owned(), ColorRole::Dim),
-                (before, Some(after)) => (format_output_record(before.as_ref(), after), ColorRole::Text),
-            };
-            pen.draw_text(after_at, y, cells, &truncate_text(&text, cells), theme.fg(role));
-        }
-    }
-}
+    let text_or_dash = |text: Option<String>, role| Cell::new(text.unwrap_or_else(|| NO_RECORD.to_owned()), role);
 
-/// The part of a text that fits.
-fn truncate_text(text: &str, cells: u16) -> String {
-    if width(text) <= cells {
-        return text.to_owned();
+    let mut columns = vec![
+        Column::word("TIME", move |pair: &&PipelineRecordPair| {
+            // The records are recent, so hours and minutes are known.
+            let time = first_record(pair).map(|record| format_timestamp(view, record.timestamp));
+            text_or_dash(time.and_then(|time| time.rsplit(':').next().map(str::to_owned)), ColorRole::Dim)
+        }),
+        Column::text("KEY", 3, move |pair: &&PipelineRecordPair| {
+            text_or_dash(first_record(pair).and_then(|record| record.key.clone()), ColorRole::Client)
+        })
+        .preferring(14),
+    ];
+    if !tap.reads.is_empty() || tap.writes.is_empty() {
+        columns.push(Column::text("READ", 8, move |pair: &&PipelineRecordPair| {
+            text_or_dash(pair.before.as_ref().map(|record| format_value(record.value.as_deref())), ColorRole::Text)
+        }));
     }
-    let mut short = String::new();
-    for letter in text.chars() {
-        if width(&short) + width(letter.encode_utf8(&mut [0; 4])) >= cells {
-            break;
-        }
-        short.push(letter);
+    if !tap.writes.is_empty() {
+        columns.push(Column::text("WRITTEN", 8, move |pair: &&PipelineRecordPair| {
+            text_or_dash(
+                pair.after.as_ref().map(|after| format_output_record(pair.before.as_ref(), after)),
+                ColorRole::Text,
+            )
+        }));
     }
-    short + "…"
+
+    // A sample has no end, so its other rows are not counted.
+    let newest = tap.passages.iter().take(area.height.saturating_sub(1).max(1).into());
+    List::new(columns, newest).draw(pen, area.outer(Margin::new(1, 0)));
 }
 
 /// The new record: all of it, or only its new fields if both are JSON objects.
@@ -194,6 +165,5 @@ mod tests {
         }
         assert_eq!(format_output_record(None, &record(r#"{"a":1}"#)), "{a: 1}");
         assert_eq!(format_output_record(None, &SampledPipelineRecord::default()), "– tombstone");
-        assert_eq!((truncate_text("abcdef", 4), truncate_text("abcd", 4)), ("abc…".to_owned(), "abcd".to_owned()));
     }
 }

@@ -1,6 +1,6 @@
 //! The state of the Pipelines screen.
 
-use crate::list::ListState;
+use crate::list::ListCursor;
 use kafkarium_command::Reply;
 use kafkarium_view::record_pairs::PipelineRecordSample;
 use kafkarium_view::{PipelineApplication, PipelineGraph};
@@ -29,8 +29,10 @@ pub struct PipelinesScreen {
     pub chosen: Option<SelectablePipelineNode>,
     /// Another screen has selected a topic, and no view has shown yet whether the graph has it.
     pub is_choice_unchecked: bool,
-    /// The search, while the user types it.
-    pub search: ListState<()>,
+    /// The position in the list. Its filter is a search: it selects the first match, and hides nothing.
+    pub list: ListCursor,
+    /// The search that has chosen the selection.
+    pub searched: String,
     /// Records of the selected application, if they are shown.
     pub sampling: Option<PipelineSamplePaneState>,
 }

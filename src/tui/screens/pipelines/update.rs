@@ -6,17 +6,27 @@ use super::canvas::PipelineNodeGrid;
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::{PipelineSamplePaneState, PipelineSampleRequest, SelectablePipelineNode, list, view};
 use crate::headline::sentence::HeadlineSeverity;
-use crate::input::KeyEvent;
 use crate::layout::ScreenLayout;
-use crate::list::SelectionMove;
+use crate::list::input::move_in_focused;
+use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screen::Screen;
-use crate::screens::{FilterPrompt, MouseClick, records};
+use crate::screens::{MouseClick, records};
 use crate::search::matches_search;
 use crate::update::actions::show_toast;
 use kafkarium_command::{Command, Reply};
 use std::sync::Arc;
+
+pub(super) static NODES: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.pipelines.list),
+    select: |model, index| {
+        let rows =
+            model.view.pipelines.as_deref().map(|pipelines| list::build_rows(&PipelineGraphLayout::new(pipelines)));
+        model.pipelines.chosen = rows.into_iter().flatten().nth(index).map(|row| row.node);
+        Vec::new()
+    },
+};
 
 /// A key of movement: along the lines, and up and down in a column.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
@@ -25,6 +35,9 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let plan = PipelineGraphLayout::new(pipelines);
     let Some(selected) = model.pipelines.selected_node(pipelines) else { return Vec::new() };
     let is_list = model.layout().is_some_and(view::uses_list_layout);
+    if is_list && !to.is_horizontal() {
+        return move_in_focused(model, to);
+    }
     if let Some(next) =
         if is_list { list_node_after_move(&plan, &selected, to) } else { node_after_move(&plan, &selected, to) }
     {
@@ -33,7 +46,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// The target of a movement in the list, where data flows from top to bottom.
+/// The item before or after the selected one in the list, where data flows from top to bottom.
 fn list_node_after_move(
     plan: &PipelineGraphLayout,
     selected: &SelectablePipelineNode,
@@ -41,11 +54,10 @@ fn list_node_after_move(
 ) -> Option<SelectablePipelineNode> {
     let rows = list::build_rows(plan);
     let at = rows.iter().position(|row| row.node == *selected)?;
-    match to {
-        SelectionMove::Left => rows[at].from.clone(),
-        SelectionMove::Right => rows.iter().find(|row| row.from.as_ref() == Some(selected)).map(|row| row.node.clone()),
-        _ => rows.get(to.target_index(at, rows.len(), 5)).map(|row| row.node.clone()),
+    if to == SelectionMove::Left {
+        return rows[at].from.clone();
     }
+    rows.iter().find(|row| row.from.as_ref() == Some(selected)).map(|row| row.node.clone())
 }
 
 /// The target of a movement.
@@ -113,8 +125,10 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Says if the graph lacks the topic that another screen has selected.
+/// Follows the search, and says if the graph lacks the topic that another screen has selected.
 pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
+    select_first_match(model);
+
     let is_loading = model.view.host.attached.as_ref().is_some_and(|attached| attached.is_loading);
     if model.view.pipelines.is_some()
         && !is_loading
@@ -131,7 +145,6 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 /// Reads the records of the selected topic.
 pub(super) fn browse_topic(model: &mut Model) -> Vec<Cmd> {
     let Some(SelectablePipelineNode::Topic(name)) = selected_node(model) else { return Vec::new() };
-    model.screen = Screen::Topics;
     records::open_topic_records(model, &name)
 }
 
@@ -200,29 +213,21 @@ pub(crate) fn on_sample_reply(model: &mut Model, reply: Reply) -> Vec<Cmd> {
     request_sample(model)
 }
 
-/// Starts the search for an application or a topic.
-pub(super) fn open_search(model: &mut Model) -> Vec<Cmd> {
-    model.pipelines.search.start_filter_input();
-    Vec::new()
-}
-
-/// A key while the user types a name: the first match is selected.
-pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
-    if !model.pipelines.search.on_filter_key(key) {
-        return None;
+/// Selects the first match of a search that has changed. The search ends with its input.
+fn select_first_match(model: &mut Model) {
+    if model.pipelines.list.filter != model.pipelines.searched {
+        let first = matching_nodes(model).into_iter().next();
+        model.pipelines.chosen = first.or(model.pipelines.chosen.take());
     }
-    if let Some(first) = matching_nodes(model).into_iter().next() {
-        model.pipelines.chosen = Some(first);
+    if model.filter_input.is_none() {
+        model.pipelines.list.filter.clear();
     }
-    if model.pipelines.search.filter_input.is_none() {
-        model.pipelines.search.filter.clear();
-    }
-    Some(Vec::new())
+    model.pipelines.searched.clone_from(&model.pipelines.list.filter);
 }
 
 /// The items whose name contains the typed text; none without a text.
-fn matching_nodes(model: &Model) -> Vec<SelectablePipelineNode> {
-    let filter = model.pipelines.search.active_filter().trim();
+pub(super) fn matching_nodes(model: &Model) -> Vec<SelectablePipelineNode> {
+    let filter = &model.pipelines.list.filter;
     let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else { return Vec::new() };
     let nodes = list::build_rows(&PipelineGraphLayout::new(pipelines)).into_iter().map(|row| row.node);
     nodes.filter(|node| matches_search(filter, &[node.name()])).collect()
@@ -231,20 +236,10 @@ fn matching_nodes(model: &Model) -> Vec<SelectablePipelineNode> {
 /// A click selects; a double click opens.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let shown = Arc::clone(&model.view);
-    let pipelines = shown.pipelines.as_deref()?;
+    let pipelines = shown.pipelines.as_deref().filter(|_| !view::uses_list_layout(frame))?;
     let plan = PipelineGraphLayout::new(pipelines);
     let selected = model.pipelines.selected_node(pipelines);
-    let found = if view::uses_list_layout(frame) {
-        list::node_at(&plan, selected.as_ref()?, frame, click.at)
-    } else {
-        PipelineNodeGrid::new(&plan, view::graph_area(frame), selected.as_ref()).node_at(&plan, click.at)
-    };
+    let found = PipelineNodeGrid::new(&plan, view::graph_area(frame), selected.as_ref()).node_at(&plan, click.at);
     model.pipelines.chosen = Some(found?);
     Some(if click.is_double { open_selected(model) } else { Vec::new() })
-}
-
-/// The search, while the user types it.
-pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
-    let input = model.pipelines.search.filter_input.as_ref()?;
-    Some(FilterPrompt { input, match_count: matching_nodes(model).len(), escape_hint: " close" })
 }

@@ -14,23 +14,26 @@ use super::records::sampled_application;
 use super::{SelectablePipelineNode, details, list, records};
 use crate::glyphs;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
+use crate::list::shorten_names;
 use crate::model::Model;
-use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
+use crate::pen::{Pen, styled, truncate_middle};
 use crate::theme::ColorRole;
+use crate::widgets::panel::{Panel, inside};
 use crate::widgets::{mark, sparkline};
 use kafkarium_view::AttachedClusterDataKind;
 use kafkarium_view::{ClusterView, PipelineGraph};
 use ratatui::layout::Rect;
+use std::borrow::Cow;
 
 /// Whether there is only room for a list.
 pub(super) fn uses_list_layout(frame: ScreenLayout) -> bool {
     frame.width == WidthBreakpoint::Narrow || frame.height == HeightBreakpoint::Short
 }
 
-/// The graph's panel with its border, and the two below it.
+/// The graph's panel, and the two below it.
 fn panel_areas(frame: ScreenLayout) -> (Rect, Rect, Rect) {
-    let body = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
-    let below = if frame.height == HeightBreakpoint::Tall { 10 } else { 8 };
+    let body = frame.body;
+    let below = if frame.height == HeightBreakpoint::Tall { 9 } else { 7 };
     let graph = Rect { height: body.height.saturating_sub(below), ..body };
     let left = Rect { y: graph.bottom(), height: below.min(body.height), width: body.width * 9 / 20, ..body };
     let right = Rect { x: left.right() + 1, width: body.width.saturating_sub(left.width + 1), ..left };
@@ -39,13 +42,7 @@ fn panel_areas(frame: ScreenLayout) -> (Rect, Rect, Rect) {
 
 /// The area of the graph.
 pub(super) fn graph_area(frame: ScreenLayout) -> Rect {
-    let panel = panel_areas(frame).0;
-    Rect {
-        x: panel.x + 2,
-        y: panel.y + 1,
-        width: panel.width.saturating_sub(4),
-        height: panel.height.saturating_sub(2),
-    }
+    inside(panel_areas(frame).0)
 }
 
 /// Draws the screen into the frame's body.
@@ -57,38 +54,32 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     if uses_list_layout(frame) {
         return list::draw_list_and_details(pen, model, view, &selected, frame);
     }
-    let theme = pen.theme;
     let plan = PipelineGraphLayout::new(pipelines);
     let grid = PipelineNodeGrid::new(&plan, graph_area(frame), Some(&selected));
     let (panel, left, right) = panel_areas(frame);
-    pen.draw_pane_border(panel, "Producers and consumers", &hidden_nodes_summary(pen, &plan, &grid), true);
+    Panel::new("Producers and consumers").with_note(hidden_nodes_summary(&plan, &grid)).focused(true).draw(pen, panel);
     canvas::draw_edges(pen, pipelines, &plan, &grid);
-    for slot in &plan.slots {
-        if let (Some(node), Some(cells)) = (&slot.node, grid.box_area(slot)) {
-            draw_node(pen, pipelines, &plan, node, cells, *node == selected);
-        }
+    let boxes: Vec<_> =
+        plan.slots.iter().filter_map(|slot| Some((slot.node.as_ref()?, grid.box_area(slot)?))).collect();
+    let name_cells = boxes.first().map_or(0, |(_, cells)| cells.width.saturating_sub(4));
+    let names = shorten_names(boxes.iter().map(|(node, _)| Cow::from(&**node.name())).collect(), name_cells);
+    for ((node, cells), name) in boxes.iter().zip(&names) {
+        draw_node(pen, pipelines, &plan, (node, name), *cells, **node == selected);
     }
-    let details = [styled(details::node_kind(pipelines, &selected), theme.fg(ColorRole::Dim))];
-    let inside = pen.draw_pane_border(left, selected.name(), &details, false);
+
+    let inside = Panel::new(&**selected.name()).with_note(details::node_kind(pipelines, &selected)).draw(pen, left);
     details::draw_node_details(pen, view, pipelines, &selected, inside);
-    if let Some((sampling, name)) = sampled_application(model, &selected) {
-        let topics = records::format_topics(sampling, name);
-        let available = right.width.saturating_sub(width(name) + 24);
-        let details = [styled(truncate_middle(&topics, available), theme.fg(ColorRole::Dim))];
-        let inside = pen.draw_pane_border(right, &format!("Records passing {name}"), &details, false);
-        return records::draw_sampled_records(pen, view, sampling, name, inside);
+    match sampled_application(model, &selected) {
+        Some((sampling, name)) => {
+            let inside = Panel::new("Records").with_note(records::format_topics(sampling, name)).draw(pen, right);
+            records::draw_sampled_records(pen, view, sampling, name, inside);
+        }
+        None => details::draw_traffic(pen, pipelines, &selected, right),
     }
-    let inside = pen.draw_pane_border(right, "What passes", &[], false);
-    details::draw_traffic(pen, pipelines, &selected, inside);
 }
 
 /// The items that are not visible.
-fn hidden_nodes_summary(
-    pen: &Pen<'_>,
-    plan: &PipelineGraphLayout,
-    grid: &PipelineNodeGrid,
-) -> Vec<StyledText<'static>> {
-    let theme = pen.theme;
+fn hidden_nodes_summary(plan: &PipelineGraphLayout, grid: &PipelineNodeGrid) -> String {
     let mut notes = Vec::new();
     let after = plan.columns.saturating_sub(grid.first_column + grid.columns);
     if grid.first_column > 0 {
@@ -100,7 +91,7 @@ fn hidden_nodes_summary(
     if plan.omitted > 0 {
         notes.push(format!("{} quieter ones are left out", plan.omitted));
     }
-    notes.iter().map(|word| styled(format!("{word}  "), theme.fg(ColorRole::Dim))).collect()
+    notes.join("   ")
 }
 
 /// Draws the box of an application or a topic.
@@ -108,7 +99,7 @@ fn draw_node(
     pen: &mut Pen<'_>,
     pipelines: &PipelineGraph,
     plan: &PipelineGraphLayout,
-    node: &SelectablePipelineNode,
+    (node, name): (&SelectablePipelineNode, &str),
     cells: Rect,
     is_selected: bool,
 ) {
@@ -138,8 +129,7 @@ fn draw_node(
         }
     }
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    let name = truncate_middle(node.name(), inside.width);
-    pen.draw_text(inside.x, inside.y, inside.width, &name, theme.bold(ColorRole::Text));
+    pen.draw_text(inside.x, inside.y, inside.width, name, theme.bold(ColorRole::Text));
     let text = details::node_summary(pipelines, node);
     let (mark, style) = match health {
         Some((glyph, role)) => (Some((glyph, role)), theme.fg(ColorRole::Text)),

@@ -13,6 +13,7 @@ pub(crate) use update::{open_and_run, open_saved_queries_menu, open_topic_query,
 
 use super::ScreenSpec;
 use crate::key_binding::ScreenKeymap;
+use crate::layout::TimelineHeight;
 
 /// The parts of a screen; it has no tab of its own.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
@@ -20,12 +21,13 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     tab: super::Screen::Topics.spec().tab,
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
+    timeline_height: TimelineHeight::Less,
     on_cluster_change: |model| model.query = None,
     on_key: update::on_key,
     on_paste: update::on_paste,
+    typing_keys: update::typing_keys,
     on_move: update::on_move,
     on_click: update::on_click,
     draw: view::draw,
-    draw_hints: view::draw_hints,
     ..super::DEFAULTS
 };

@@ -26,7 +26,8 @@ pub struct SqlScreen {
     pub state: SqlQueryState,
     /// The result is shown as a chart.
     pub is_chart: bool,
-    pub rows: ListState<()>,
+    /// The rows of the result, by their index in it.
+    pub rows: ListState<usize>,
     /// The first visible column.
     pub first_column: usize,
     /// Topics whose names match the typed text.
@@ -67,9 +68,5 @@ impl SqlScreen {
     /// The result, if there is one with columns.
     pub fn result(&self) -> Option<&SqlResult> {
         self.state.result.as_deref()
-    }
-
-    pub fn row_count(&self) -> usize {
-        self.result().map_or(0, |result| result.rows.len())
     }
 }

@@ -4,13 +4,15 @@
 
 use super::completion::{SqlSuggestions, quote_table_name};
 use super::state::SqlScreen;
-use super::view::visible_row_count;
+use super::view::result_list;
+use crate::glyphs::ENTER;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::layout::ScreenLayout;
-use crate::list::SelectionMove;
+use crate::list::{self, ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::menu::MenuItem;
+use crate::overlays::menu::{Actions, MenuItem};
+use crate::pen::KeyLabel;
 use crate::screen::Screen;
 use crate::screens::MouseClick;
 use crate::text_input::{apply_key, insert_text};
@@ -21,6 +23,18 @@ use tui_input::Input;
 
 /// The records of each partition that show the fields.
 const SAMPLE_PER_PARTITION: u32 = 20;
+
+pub(super) static RESULT: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.query.as_mut()?.rows),
+    select: |model, index| {
+        if let Some(query) = &mut model.query {
+            let rows = query.result().map(|result| result_list(query, result).keys(|(index, _)| *index));
+            query.rows.select_among(rows.unwrap_or_default(), index);
+            query.is_typing = false;
+        }
+        Vec::new()
+    },
+};
 
 /// Opens the editor with a query for a topic.
 pub(crate) fn open_topic_query(model: &mut Model, topic: &str) -> Vec<Cmd> {
@@ -131,20 +145,25 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 
 /// A key of movement: along the rows, or the columns.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let page = model.layout().map_or(10, |frame| visible_row_count(model, frame)).max(1);
-    let Some(query) = &mut model.query else { return Vec::new() };
-    let columns = query.result().map_or(0, |result| result.columns.len());
-    match to {
-        SelectionMove::Left | SelectionMove::Right => {
-            query.first_column = to.target_index(query.first_column, columns, 1)
+    match &mut model.query {
+        Some(query) if to.is_horizontal() => {
+            let columns = query.result().map_or(0, |result| result.columns.len());
+            query.first_column = to.target_index(query.first_column, columns, 1);
+            Vec::new()
         }
-        _ => {
-            let total = query.row_count();
-            query.rows.move_selection(to, total, page, |_| Some(()));
-            query.rows.scroll_to_selection(total, page, |_| true);
-        }
+        _ => list::input::move_in_focused(model, to),
     }
-    Vec::new()
+}
+
+pub(super) fn typing_keys(model: &Model) -> Option<&'static [KeyLabel<'static>]> {
+    let query = model.query.as_ref()?;
+    if query.save_name.is_some() {
+        Some(&[(ENTER, "save"), ("Esc", "cancel")])
+    } else if query.is_typing {
+        Some(&[(ENTER, "run"), ("Alt-↵", "new line"), ("Esc", "cancel")])
+    } else {
+        None
+    }
 }
 
 /// A click gives the keys to the editor or the result.
@@ -247,11 +266,11 @@ pub(crate) fn open_saved_queries_menu(model: &mut Model, names: &[String]) -> Ve
         return show_refusal(model, "No query is saved yet: s saves this one.");
     }
     // Only nine have a digit. The arrow keys select the others.
-    let keys = ('1'..='9').chain(std::iter::repeat(' '));
-    let item = |(key, name): (char, &String)| {
+    let keys = ('1'..='9').map(Some).chain(std::iter::repeat(None));
+    let item = |(key, name): (Option<char>, &String)| {
         let text = name.clone();
         let cmd = Cmd::OpenQuery(name.clone());
         MenuItem { key, text, note: String::new(), cmd }
     };
-    changes::open_menu(model, "Saved queries".to_owned(), keys.zip(names).map(item).collect())
+    changes::open_menu(model, Actions { title: "Saved queries".to_owned(), items: keys.zip(names).map(item).collect() })
 }

@@ -3,15 +3,17 @@
 //! Invariants: the newest come first, and the oldest are left out.
 
 use crate::glyphs;
-use crate::list::visible_range;
+use crate::list::{Cell, Column, List};
 use crate::model::Model;
 use crate::numbers::{format_duration, format_offset, format_round_duration, pluralize};
-use crate::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
+use crate::pen::{Pen, styled, width, wrap};
+use crate::screen::Screen;
 use crate::theme::ColorRole;
+use crate::widgets::panel::Panel;
 use kafkarium_view::{
     ClusterView, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm, QuorumView, VoteHistoryEntry,
 };
-use ratatui::layout::Rect;
+use ratatui::layout::{Margin, Rect};
 
 /// The longest time that the list of controllers shows, in milliseconds.
 const HISTORY_MAX_MS: u64 = 600_000;
@@ -127,7 +129,7 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         let until = column(term.until_ms.unwrap_or(view.at_ms)).max(x + 1);
         // A narrow gap separates the epochs.
         let available = if until > x + 2 { until - x - u16::from(term.until_ms.is_some()) } else { until - x };
-        let style = theme.epoch_style(term.epoch);
+        let style = theme.quorum_epoch_style(term.epoch);
         let text = format!(" {}  {}", term.epoch, view.node_name(term.leader));
         let text = if width(&text) > available { format!("{} {}", term.epoch, term.leader) } else { text };
         let text = if width(&text) > available { String::new() } else { text };
@@ -143,22 +145,27 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
 }
 
 fn draw_in_flight_requests(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
-    let theme = pen.theme;
-    let details = [styled(quorum.messages.len().to_string(), theme.fg(ColorRole::Dim))];
-    pen.draw_heading(area, area.y, "Requests under way", &details);
-    for (y, message) in (area.y + 1..area.bottom()).zip(&quorum.messages) {
-        let InFlightQuorumRequestView { from, to, name, detail, lost } = message;
-        let role = match (*name, lost) {
-            (_, Some(_)) => ColorRole::Dead,
-            ("Vote" | "PreVote", None) => ColorRole::Lag,
-            _ => ColorRole::Text,
-        };
-        let x = pen.draw_text(area.x, y, 11, name, theme.bold(role)).max(area.x + 11);
-        let x = pen.draw_text(x, y, 12, &format!("{from} → {to} "), theme.fg(ColorRole::Text)).max(x + 8);
-        let lost = lost.map(|reason| format!(", {reason} {}", glyphs::DEAD)).unwrap_or_default();
-        let pieces = [styled(detail.as_str(), theme.fg(ColorRole::Dim)), styled(lost, theme.fg(ColorRole::Dead))];
-        pen.draw_styled(x, y, area.right().saturating_sub(x), &pieces);
-    }
+    let columns = vec![
+        Column::word("", |request: &&InFlightQuorumRequestView| {
+            let role = match (request.name, &request.lost) {
+                (_, Some(_)) => ColorRole::Dead,
+                ("Vote" | "PreVote", None) => ColorRole::Lag,
+                _ => ColorRole::Text,
+            };
+            Cell::new(request.name, role)
+        })
+        .at_least(9),
+        Column::word("", |request: &&InFlightQuorumRequestView| {
+            Cell::new(format!("{} → {}", request.from, request.to), ColorRole::Text)
+        }),
+        Column::text("", 10, |request: &&InFlightQuorumRequestView| match request.lost {
+            Some(reason) => Cell::new(format!("{}, {reason} {}", request.detail, glyphs::DEAD), ColorRole::Dead),
+            None => Cell::new(request.detail.clone(), ColorRole::Dim),
+        }),
+    ];
+    List::new(columns, &quorum.messages)
+        .titled(Panel::new("Requests in flight"))
+        .draw(pen, area.outer(Margin::new(1, 0)));
 }
 
 /// The newest records, or the latest votes.
@@ -166,70 +173,51 @@ fn draw_records_or_votes(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, q
     if area.height < 2 {
         return;
     }
-    let theme = pen.theme;
-    let (title, other) =
-        if model.quorum.shows_votes { ("Votes asked for", " records") } else { ("Newest metadata records", " votes") };
-    let details = theme.styled_key_hint("v", other);
-    pen.draw_heading(area, area.y, title, &details);
-    let rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
+
+    let area = area.outer(Margin::new(1, 0));
+    let panel = |title, other| Panel::new(title).with_keys((model.screen == Screen::Quorum).then_some(("v", other)));
+    let reason = |own| if view.host.attached.is_some() { NOT_EXPOSED_LABEL } else { own };
     if model.quorum.shows_votes {
-        draw_votes(pen, view, &quorum.votes, rows);
+        List::new(vote_columns(view), &quorum.votes)
+            .titled(panel("Votes asked for", "records"))
+            .if_empty(reason("no voter asked for votes since these brokers started"), ColorRole::Dim)
+            .draw(pen, area);
     } else {
-        draw_records(pen, view, &quorum.records, rows);
+        List::new(record_columns(view), &quorum.records)
+            .titled(panel("Newest metadata records", "votes"))
+            .if_empty(reason("none is known since these brokers started"), ColorRole::Dim)
+            .draw(pen, area);
     }
 }
 
-fn format_age(view: &ClusterView, at_ms: u64) -> String {
-    format_duration(view.at_ms.saturating_sub(at_ms))
+fn age_cell(view: &ClusterView, at_ms: u64) -> Cell<'static> {
+    Cell::new(format!("{} ago", format_duration(view.at_ms.saturating_sub(at_ms))), ColorRole::Dim)
 }
 
-fn draw_records(pen: &mut Pen<'_>, view: &ClusterView, records: &[MetadataRecordRow], area: Rect) {
-    let theme = pen.theme;
-    if records.is_empty() {
-        let reason =
-            if view.host.attached.is_some() { NOT_EXPOSED_LABEL } else { "none is known since these brokers started" };
-        pen.draw_text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
-    }
-    let shown = visible_range(0, 0, area.height.into(), records.len());
-    pen.draw_hidden_row_count(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
-    for (y, line) in (area.y..).zip(&records[..shown.count]) {
-        pen.draw_text_right(area.x, area.x + 7, y, &format_offset(line.offset), theme.fg(ColorRole::Text));
-        let epoch = format!(" e{} ", line.epoch);
-        let x = pen.draw_text(area.x + 8, y, width(&epoch), &epoch, theme.epoch_style(line.epoch)) + 1;
-        let mut details: Vec<StyledText<'_>> = Vec::new();
-        if !line.is_committed {
-            details.push(styled("not committed  ", theme.fg(ColorRole::Lag)));
-        }
-        details.push(styled(format!("{} ago", format_age(view, line.at_ms)), theme.fg(ColorRole::Dim)));
-        let until = pen.draw_styled_right(x, area.right(), y, &details);
-        let cells = until.saturating_sub(x + 1);
-        pen.draw_text(x, y, cells, &truncate_middle(&line.text, cells), theme.fg(ColorRole::Text));
-    }
+fn record_columns(view: &ClusterView) -> Vec<Column<'_, &MetadataRecordRow>> {
+    vec![
+        Column::number("", |record: &&MetadataRecordRow| Cell::new(format_offset(record.offset), ColorRole::Text)),
+        Column::word("", |record: &&MetadataRecordRow| Cell::new(format!("epoch {}", record.epoch), ColorRole::Dim)),
+        Column::text("", 16, |record: &&MetadataRecordRow| Cell::new(record.text.to_string(), ColorRole::Text)),
+        Column::number("", |record: &&MetadataRecordRow| match record.is_committed {
+            true => age_cell(view, record.at_ms),
+            false => Cell::new("not committed", ColorRole::Lag),
+        }),
+    ]
 }
 
-fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, votes: &[VoteHistoryEntry], area: Rect) {
-    let theme = pen.theme;
-    if votes.is_empty() {
-        let none = "no voter asked for votes since these brokers started";
-        let reason = if view.host.attached.is_some() { NOT_EXPOSED_LABEL } else { none };
-        pen.draw_text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
-    }
-    let shown = visible_range(0, 0, area.height.into(), votes.len());
-    pen.draw_hidden_row_count(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
-    for (y, note) in (area.y..).zip(&votes[..shown.count]) {
-        let age = format!("{} ago", format_age(view, note.at_ms));
-        let until = pen.draw_text_right(area.x, area.right(), y, &age, theme.fg(ColorRole::Dim));
-        let name = if note.is_pre_vote { "pre-vote" } else { "vote" };
-        let (glyph, role, reason) = match &note.rejection {
-            None => (glyphs::DONE, ColorRole::Sync, "granted"),
-            Some(reason) => (glyphs::DEAD, ColorRole::Dead, reason.as_str()),
-        };
-        let pieces = [
-            styled(format!("{:<9}", name), theme.fg(ColorRole::Dim)),
-            styled(format!("{} asks {} ", note.candidate, note.voter), theme.bold(ColorRole::Text)),
-            styled(format!("for epoch {:<4}", note.epoch), theme.fg(ColorRole::Text)),
-            styled(format!("{glyph} {reason}"), theme.fg(role)),
-        ];
-        pen.draw_styled(area.x, y, until.saturating_sub(area.x + 1), &pieces);
-    }
+fn vote_columns(view: &ClusterView) -> Vec<Column<'_, &VoteHistoryEntry>> {
+    vec![
+        Column::word("", |vote: &&VoteHistoryEntry| {
+            Cell::new(if vote.is_pre_vote { "pre-vote" } else { "vote" }, ColorRole::Dim)
+        }),
+        Column::word("", |vote: &&VoteHistoryEntry| {
+            Cell::new(format!("{} asks {} for epoch {}", vote.candidate, vote.voter, vote.epoch), ColorRole::Text)
+        }),
+        Column::text("", 9, |vote: &&VoteHistoryEntry| match &vote.rejection {
+            None => Cell::new("granted", ColorRole::Sync).with_glyph(glyphs::DONE, ColorRole::Sync),
+            Some(reason) => Cell::new(reason.clone(), ColorRole::Dead).with_glyph(glyphs::DEAD, ColorRole::Dead),
+        }),
+        Column::number("", |vote: &&VoteHistoryEntry| age_cell(view, vote.at_ms)).priority(1),
+    ]
 }

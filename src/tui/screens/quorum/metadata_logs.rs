@@ -203,7 +203,7 @@ fn draw_offset_ruler(pen: &mut Pen<'_>, axis: MetadataLogAxis, y: u16) {
 
 /// The colour of an epoch for a symbol.
 fn epoch_style(theme: &Theme, epoch: i32) -> Style {
-    match theme.epoch_style(epoch).bg {
+    match theme.quorum_epoch_style(epoch).bg {
         Some(colour) => Style::new().fg(colour),
         None => theme.fg(ColorRole::Text),
     }
@@ -246,9 +246,9 @@ fn draw_records(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLog
         let x = axis.x + index + u16::from(at >= axis.committed);
         let begins = before.is_some_and(|(other, _)| other != at);
         let (symbol, style) = match cell {
-            MetadataLogCell::Committed(epoch) => match theme.epoch_style(epoch).bg {
-                Some(_) if begins && separates => ("▏", theme.epoch_style(epoch)),
-                Some(_) => (" ", theme.epoch_style(epoch)),
+            MetadataLogCell::Committed(epoch) => match theme.quorum_epoch_style(epoch).bg {
+                Some(_) if begins && separates => ("▏", theme.quorum_epoch_style(epoch)),
+                Some(_) => (" ", theme.quorum_epoch_style(epoch)),
                 None if begins && separates => ("▏", theme.fg(ColorRole::Text)),
                 None if epoch % 2 == 0 => (glyphs::COMMITTED, theme.fg(ColorRole::Faint)),
                 None => (glyphs::COMMITTED, theme.fg(ColorRole::Text)),
@@ -286,8 +286,8 @@ fn draw_epoch_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: Metada
         let short = format!("e{epoch}");
         let text = if width(&long) < cells { long } else { short };
         if width(&text) < cells {
-            let style = match theme.epoch_style(*epoch).bg {
-                Some(_) => theme.epoch_style(*epoch),
+            let style = match theme.quorum_epoch_style(*epoch).bg {
+                Some(_) => theme.quorum_epoch_style(*epoch),
                 None => theme.bold(ColorRole::Text),
             };
             pen.draw_text(axis.column_of(from) + 1, lane.y, cells, &text, style);

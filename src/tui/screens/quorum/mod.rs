@@ -21,10 +21,10 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |_, want| want.quorum = true,
+    actions: update::actions,
     on_move: update::on_move,
     on_click: update::on_click,
     headline: headline::healthy,
     draw: view::draw,
-    draw_hints: view::draw_hints,
     ..super::DEFAULTS
 };

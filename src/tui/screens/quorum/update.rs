@@ -7,10 +7,11 @@ use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
+use crate::overlays::menu::{Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::MouseClick;
 use crate::update::changes;
-use kafkarium_view::{BrokerId, BrokerState, QuorumRoleView};
+use kafkarium_view::{BrokerId, QuorumRoleView};
 
 /// Opens the screen. Keys must not act on a broker without a card, so a voter is selected instead.
 pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
@@ -35,7 +36,7 @@ pub(super) fn toggle_vote_history(model: &mut Model) -> Vec<Cmd> {
 /// A click on a voter's card selects it; a double click opens its actions.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     model.cluster.broker = Some(view::voter_at(&model.view, frame, click.at)?);
-    Some(if click.is_double { open_actions(model) } else { changes::request_broker_forecast(model) })
+    Some(if click.is_double { vec![Cmd::Press("x")] } else { changes::request_broker_forecast(model) })
 }
 
 fn voter_ids(model: &Model) -> Vec<BrokerId> {
@@ -58,36 +59,25 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     changes::request_broker_forecast(model)
 }
 
-/// Opens the actions on the selected voter.
-pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
-    let can = model.view.host.can;
-    let card = model.cluster.broker.and_then(|id| model.view.nodes().find(|card| card.id == id));
-    let Some(card) = card.filter(|_| can.faults) else { return vec![Cmd::Submit("quorum describe".to_owned())] };
-    let id = card.id;
-    let mut items = match card.state.is_dead() {
-        true => vec![changes::new_menu_item('R', "start", "same id, port and log", format!("start {id}"))],
-        false => vec![
-            changes::new_menu_item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")),
-            changes::new_menu_item('O', "power loss", "unsynced records go too", format!("powerloss {id}")),
-            changes::new_menu_item('R', "restart", "clean stop: it hands over first", format!("restart {id}")),
-        ],
+/// The commands on the selected voter.
+pub(super) fn actions(model: &Model) -> Actions {
+    let describe = MenuItem::command('d', "describe", "the quorum as a client sees it", "quorum describe".to_owned());
+    let Some(card) = changes::selected_broker(model).filter(|_| model.view.host.can.faults) else {
+        return Actions { title: String::new(), items: vec![describe] };
     };
-    if card.state == BrokerState::Suspended {
-        items.push(changes::new_menu_item('S', "resume", "continues where it stopped", format!("resume {id}")));
-    } else if !card.state.is_dead() {
-        items.push(changes::new_menu_item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
-    }
+
+    let id = card.id;
+    let mut items = changes::broker_menu_items(&model.view, &card);
     let others: Vec<String> =
         voter_ids(model).into_iter().filter(|other| *other != id).map(|other| other.to_string()).collect();
     if !others.is_empty() {
         let line = format!("link cut {id} {}", others.join(","));
-        items.push(changes::new_menu_item('i', "cut off", "from all other voters, both ways", line));
+        items.push(MenuItem::command('i', "cut off", "from all other voters, both ways", line));
     }
     if model.view.host.world.is_some() {
         let line = "elect align".to_owned();
-        items.push(changes::new_menu_item('v', "split the vote", "all election timers end at once", line));
+        items.push(MenuItem::command('v', "split the vote", "all election timers end at once", line));
     }
-    items.push(changes::new_menu_item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
-    items.push(changes::new_menu_item('d', "describe", "the quorum as a client sees it", "quorum describe".to_owned()));
-    changes::open_menu(model, format!("Voter {id}"), items)
+    items.push(describe);
+    Actions { title: format!("Voter {id}"), items }
 }

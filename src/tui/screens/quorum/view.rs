@@ -14,16 +14,13 @@
 //! Not here: the logs and lists (`metadata_logs`, `lists`).
 
 use super::metadata_logs::replica_glyph;
-use super::{keys, lists, metadata_logs};
+use super::{lists, metadata_logs};
 use crate::glyphs;
-use crate::key_binding::ScreenKeymap;
 use crate::layout::{HeightBreakpoint, ScreenLayout};
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_duration, format_offset};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
-use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
-use crate::widgets::hints::KeyHintRow;
 use kafkarium_view::{
     BrokerId, CandidateVotes, ClusterView, QuorumMemberView, QuorumReachability, QuorumState, QuorumView, ViewTimeMode,
     VoterAnswer,
@@ -205,6 +202,11 @@ fn draw_voter_cards(
     }
 }
 
+/// Whether a voter with the symbol of this role follows or leads. Only its symbol then has a colour.
+fn is_healthy(replica: &QuorumMemberView, role: ColorRole) -> bool {
+    role == ColorRole::Sync || (role == ColorRole::Lead && replica.state == QuorumState::Leader)
+}
+
 fn format_voted_for(replica: &QuorumMemberView) -> String {
     match replica.voted_for {
         Some(other) if other == replica.broker => "itself".to_owned(),
@@ -240,7 +242,7 @@ fn draw_small_card(
     } else {
         text
     };
-    let style = theme.fg(if role == ColorRole::Sync { ColorRole::Dim } else { role });
+    let style = theme.fg(if is_healthy(replica, role) { ColorRole::Dim } else { role });
     pen.draw_text(inside.x, inside.y + 1, inside.width, &text, style);
     let ends = [
         styled("end ", theme.fg(ColorRole::Dim)),
@@ -263,7 +265,7 @@ fn draw_big_card(
     let (glyph, role, word) = replica_glyph(replica);
     let border = match role {
         _ if is_selected => ColorRole::Focus,
-        ColorRole::Sync => ColorRole::Line,
+        _ if is_healthy(replica, role) => ColorRole::Line,
         other => other,
     };
     let dashed = replica.reach != QuorumReachability::Majority;
@@ -273,7 +275,7 @@ fn draw_big_card(
     ];
     let inside = pen.draw_border(card, theme.fg(border), dashed, &title, &[]);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    let style = if role == ColorRole::Sync { theme.fg(ColorRole::Dim) } else { theme.bold(role) };
+    let style = if is_healthy(replica, role) { theme.fg(ColorRole::Dim) } else { theme.bold(role) };
     let text = replica_status(view, replica, quorum);
     pen.draw_text(inside.x, inside.y, inside.width, &truncate_middle(&text, inside.width), style);
     let is_tall = inside.height >= 6;
@@ -398,7 +400,9 @@ fn draw_ballot_bar(
     many: bool,
 ) {
     let theme = pen.theme;
-    let has = styled(ballot.granted_count().to_string(), theme.bold(ColorRole::Lead));
+    // Only an election in progress needs attention.
+    let granted = if ballot.is_won { ColorRole::Sync } else { ColorRole::Lead };
+    let has = styled(ballot.granted_count().to_string(), theme.bold(granted));
     let of = styled(format!(" of {}", needed.1), theme.fg(ColorRole::Text));
     let tally = match many {
         true => {
@@ -420,11 +424,9 @@ fn draw_ballot_bar(
         let name = view.node_name(*voter).to_string();
         let (text, style, line): (String, Style, ColorRole) = match vote {
             VoterAnswer::Granted if cells < width(&name) + 4 => {
-                (format!("{} {voter}", glyphs::DONE), theme.badge_style(ColorRole::Lead), ColorRole::Lead)
+                (format!("{} {voter}", glyphs::DONE), theme.badge_style(granted), granted)
             }
-            VoterAnswer::Granted => {
-                (format!("{} {name}", glyphs::DONE), theme.badge_style(ColorRole::Lead), ColorRole::Lead)
-            }
+            VoterAnswer::Granted => (format!("{} {name}", glyphs::DONE), theme.badge_style(granted), granted),
             VoterAnswer::Requested => (format!("? {voter}, asked"), theme.bold(ColorRole::Lag), ColorRole::LagLow),
             VoterAnswer::Unknown if *voter == ballot.candidate => {
                 (format!("? {voter}, being written"), theme.bold(ColorRole::Lag), ColorRole::LagLow)
@@ -455,14 +457,4 @@ fn format_rejected_vote(voter: BrokerId, reason: &str, cells: u16) -> String {
     let long = format!("{} {voter}, {reason}", glyphs::DEAD);
     let short = format!("{} {voter} {}", glyphs::DEAD, reason.trim_start_matches("it "));
     if width(&long) <= cells { long } else { short }
-}
-
-/// The row of keys. The effect of a key takes all of it.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
-    match &model.pending_confirm {
-        Some(armed) => {
-            draw_confirm_hint(pen, armed, frame.area.x + 1, frame.area.right().saturating_sub(1), frame.hints)
-        }
-        None => KeyHintRow::draw_global_keys(pen, frame).draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model)),
-    }
 }

@@ -10,11 +10,12 @@ mod view;
 pub use state::{MAX_RECORDS, RecordsScreen};
 pub use view::form_area;
 
-pub(crate) use update::{on_view, open_topic_records, rewrap_value};
+pub(crate) use update::{on_view, open_records_from, open_topic_records, rewrap_value};
 pub(super) use view::format_timestamp;
 
 use super::ScreenSpec;
 use crate::key_binding::ScreenKeymap;
+use crate::layout::TimelineHeight;
 
 /// The parts of a screen; it has no tab of its own.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
@@ -22,14 +23,15 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     tab: super::Screen::Topics.spec().tab,
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
+    timeline_height: TimelineHeight::Less,
     request: |model, want| want.partition = model.records.as_ref().and_then(RecordsScreen::selected_partition),
     on_view,
     on_cluster_change: |model| model.records = None,
     on_key: update::on_key,
     on_paste: update::on_paste,
+    typing_keys: update::typing_keys,
     on_move: update::on_move,
     on_click: update::on_click,
     draw: view::draw,
-    draw_hints: view::draw_hints,
     ..super::DEFAULTS
 };

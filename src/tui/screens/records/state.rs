@@ -8,6 +8,7 @@
 use super::formats::RecordDisplayFormat;
 use crate::list::ListState;
 use crate::numbers::{format_count, format_duration, format_offset, format_time_of_day};
+use crate::screen::Screen;
 use crate::widgets::json::StyledJsonLine;
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::parse_duration;
@@ -60,6 +61,8 @@ pub struct ValueLinesCache {
 #[derive(Debug, Clone)]
 pub struct RecordsScreen {
     pub topic: Arc<str>,
+    /// The screen that `Esc` returns to.
+    pub opened_from: Screen,
     pub request: TopicTailRequest,
     /// The condition, as the user typed it.
     pub condition: String,
@@ -110,6 +113,7 @@ impl RecordsScreen {
         };
         RecordsScreen {
             topic: Arc::from(topic),
+            opened_from: Screen::Topics,
             request,
             condition: String::new(),
             start_label: default_start_offset_label(),
@@ -131,6 +135,18 @@ impl RecordsScreen {
             last_view_ms: 0,
             until_ms: None,
         }
+    }
+
+    /// The records of a topic from the start position of `consume`.
+    pub(crate) fn starting_at(topic: &str, from: TailStart) -> RecordsScreen {
+        let mut screen = RecordsScreen::new(topic);
+        screen.request.from = from;
+        screen.start_label = match from {
+            TailStart::Last(records) => format!("last {} of each", format_count(records.into())),
+            TailStart::End => "now on".to_owned(),
+            _ => "the start".to_owned(),
+        };
+        screen
     }
 
     /// Whether new records are read, and are listed first.

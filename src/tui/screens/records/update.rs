@@ -4,52 +4,79 @@
 //! `↵`, and `Esc` discards it.
 
 use super::state::{RecordsQueryBarField, RecordsQueryFieldEdit, RecordsScreen};
-use super::view::{self, max_scroll, record_index_at, visible_row_count};
+use super::view::{self, max_scroll};
+use crate::glyphs::ENTER;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent};
 use crate::layout::ScreenLayout;
-use crate::list::SelectionMove;
+use crate::list::input::move_in_focused;
+use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::{Dialog, form};
+use crate::overlays::forms::produce::produce_form;
+use crate::pen::KeyLabel;
 use crate::screen::Screen;
 use crate::screens::{MouseClick, query};
 use crate::text_input::{apply_key, insert_text};
-use crate::update::actions::{dismiss_notices, show_toast};
+use crate::update::actions::{dismiss_notices, open_form, show_toast};
 use crate::update::time;
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
 use kafkarium_command::DisplayRecord;
+use kafkarium_view::TailStart;
 use std::sync::Arc;
 use tui_input::Input;
 
-/// Opens a topic's records.
+pub(super) static RECORDS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.records.as_mut()?.list),
+    select: |model, index| {
+        let Some(screen) = &mut model.records else { return Vec::new() };
+        screen.is_detail_focused = false;
+        screen.select(index);
+        Vec::from_iter(screen.try_extend_to_older().then(|| Cmd::Read(screen.request.clone())))
+    },
+};
+
+/// Opens the newest records of a topic.
 pub(crate) fn open_topic_records(model: &mut Model, topic: &str) -> Vec<Cmd> {
-    let mut screen = RecordsScreen::new(topic);
+    open(model, RecordsScreen::new(topic))
+}
+
+/// Opens the records of a topic from a position, on any screen.
+pub(crate) fn open_records_from(model: &mut Model, topic: &str, from: TailStart) -> Vec<Cmd> {
+    if time::reject_read_in_past(model) {
+        return Vec::new();
+    }
+    open(model, RecordsScreen::starting_at(topic, from))
+}
+
+fn open(model: &mut Model, mut screen: RecordsScreen) -> Vec<Cmd> {
     screen.last_view_ms = model.view.at_ms;
+    screen.opened_from = model.visible_records_screen().map_or(model.screen, |open| open.opened_from);
+
+    let stop_query = model.query.take().map(|_| Cmd::RunSql(None));
     let read = Cmd::Read(screen.request.clone());
     model.records = Some(screen);
-    vec![read]
+    model.screen = Screen::Topics;
+    stop_query.into_iter().chain([read]).collect()
 }
 
 /// A key of movement: along the records, or the lines of one.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let view = Arc::clone(&model.view);
     let frame = model.layout();
-    let Some(screen) = model.records.as_mut().filter(|_| !matches!(to, SelectionMove::Left | SelectionMove::Right))
-    else {
-        return Vec::new();
-    };
-    if screen.is_detail_focused {
-        let last = frame.map_or(0, |frame| max_scroll(screen, &view, frame));
-        screen.detail_line = to.target_index(screen.detail_line.min(last), last + 1, 10);
-    } else {
-        let page = frame.map_or(10, visible_row_count).max(1);
-        screen.select(to.target_index(screen.selected_index(), screen.listed_count(), page));
-        if screen.try_extend_to_older() {
-            return vec![Cmd::Read(screen.request.clone())];
+    match &mut model.records {
+        Some(screen) if screen.is_detail_focused && !to.is_horizontal() => {
+            let last = frame.map_or(0, |frame| max_scroll(screen, &model.view, frame));
+            screen.detail_line = to.target_index(screen.detail_line.min(last), last + 1, 10);
+            Vec::new()
         }
+        _ => move_in_focused(model, to),
     }
-    Vec::new()
+}
+
+/// The keys while a field of the query bar is edited.
+pub(super) fn typing_keys(model: &Model) -> Option<&'static [KeyLabel<'static>]> {
+    model.records.as_ref()?.prompt.as_ref()?;
+    Some(&[(ENTER, "read"), ("Esc", "cancel")])
 }
 
 /// Between the records and the selected one.
@@ -124,7 +151,7 @@ pub(super) fn copy_value(model: &mut Model) -> Vec<Cmd> {
     value.map(Cmd::Copy).into_iter().collect()
 }
 
-/// One step up: stops a search; then from the record to the list, to the newest record, to the topics.
+/// One step up: stops a search; then from the record to the list, to the newest record, to the screen that opened them.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) {
         return Vec::new();
@@ -141,6 +168,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     } else if screen.list.selected.is_some() {
         screen.select(0);
     } else {
+        model.screen = screen.opened_from;
         model.records = None;
         return vec![Cmd::CloseTail];
     }
@@ -174,10 +202,7 @@ pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
 }
 
 fn open_prefilled_produce_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
-    let form =
-        form::TopicActionForm::for_resend(topic, record, &model.view).with_schema_files(&model.schema_file_topics);
-    model.overlays.push(Dialog::Form(Box::new(form)));
-    vec![Cmd::RequestTopics(String::new())]
+    open_form(model, produce_form(topic, Some(record), &model.schema_file_topics))
 }
 
 /// A key while the user edits a field of the query bar.
@@ -223,12 +248,10 @@ pub(super) fn on_paste(model: &mut Model, text: &str) {
     }
 }
 
-/// A click selects a record, or gives the keys to the selected one.
+/// A click below the list gives the keys to the selected record.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    let screen = model.records.as_mut().filter(|_| click.at.1 >= frame.body.y)?;
-    let index = record_index_at(screen, frame, click.at);
-    screen.is_detail_focused = index.is_none();
-    index.into_iter().for_each(|index| screen.select(index));
+    let screen = model.records.as_mut().filter(|_| click.at.1 > frame.body.y)?;
+    screen.is_detail_focused = !screen.is_empty();
     Some(Vec::new())
 }
 

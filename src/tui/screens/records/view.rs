@@ -1,34 +1,35 @@
 //! Draws the Records screen: the filter, the records, and the selected one as a whole.
 //!
 //! ```text
-//!  from last 50 of each   partitions all   where key ~ "eu-"   as json             ✓ 412 match of 71,204 read
-//! ╭─ orders ────────────────────── newest first   ● following ─╮ ╭─ orders-0 @ 12,844 ──────── json   v text ───────╮
-//! │     P   OFFSET  TIME          KEY       VALUE               │ │ key      eu-4412                                │
-//! │ ●   0   12,844  12:04:31.332  eu-4412   {"id":88214,"total" │ │ time     12:04:31.332   3.2 s ago               │
-//! ╰─────────────────────────────────────────────────────────────╯ ╰─────────────────────────────────────────────────╯
+//!  from last 50 of each   partitions all   where key ~ "eu-"   as json   ✓ 412 match of 71,204 read
+//!  orders ───────────────────────────────────────────── newest first   ● following   1 of 412
+//!  PARTITION  OFFSET  TIME          KEY      VALUE
+//! ▍        0  12,844  12:04:31.332  eu-4412  {"id":88214,"total":…
+//!  orders-0 @ 12,844 ─────────────────────────────────────────────────────────── json   v text
+//!  key      eu-4412
 //! ```
 //! Invariants: only visible records are drawn. Control characters in data never reach the terminal.
 //!
 //! Not here: reading and filters (`cluster`), and keys (`update`).
 
-use super::keys;
 use super::state::{RecordsQueryBarField, RecordsScreen, ValueLinesCache};
-use crate::key_binding::ScreenKeymap;
-use crate::layout::{ScreenLayout, WidthBreakpoint};
-use crate::list::{index_at_row, visible_range};
+use super::update::RECORDS;
+use crate::glyphs;
+use crate::layout::ScreenLayout;
+use crate::list::{Cell, Column, List, ListFocus};
 use crate::model::Model;
-use crate::numbers::{format_cluster_time, format_count, format_duration, format_offset, format_time_of_day};
+use crate::numbers::{UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, format_time_of_day};
 use crate::pen::{Pen, StyledText, styled, to_single_line, truncate_middle, width, wrap};
+use crate::text_input::draw_input;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
-use crate::widgets::hints::KeyHintRow;
-use crate::widgets::panel::{draw_panel, has_borders};
-use crate::{glyphs, overlays};
+use crate::widgets::panel::{Panel, inside};
 use kafkarium_command::DisplayRecord;
 use kafkarium_view::{ClusterView, PartitionCommittedOffsetsView, ReplicaSyncStatus};
 use ratatui::layout::Rect;
 
-/// A record whose value is null.
-const TOMBSTONE: &str = "∅";
+/// The rows of the body that stay visible above a form, and the least rows for the form.
+const ROWS_ABOVE_FORM: u16 = 7;
+const FORM_ROWS_MIN: u16 = 20;
 
 /// With fewer rows there is no blank row between the parts of the record.
 const GAP_ROWS: usize = 12;
@@ -36,36 +37,15 @@ const GAP_ROWS: usize = 12;
 /// The areas of the list and the record, below the query bar.
 fn list_and_record_areas(frame: ScreenLayout) -> (Rect, Rect) {
     let body = Rect { y: frame.body.y + 1, height: frame.body.height.saturating_sub(1), ..frame.body };
-    if frame.width >= WidthBreakpoint::Full {
-        let cells = body.width * 57 / 100;
-        let detail = Rect { x: body.x + cells, width: body.width - cells, ..body };
-        (Rect { width: cells, ..body }, detail)
-    } else {
-        let rows = body.height * 3 / 5;
-        (Rect { height: rows, ..body }, Rect { y: body.y + rows, height: body.height - rows, ..body })
-    }
+    let rows = body.height * 3 / 5;
+    (Rect { height: rows, ..body }, Rect { y: body.y + rows, height: body.height - rows, ..body })
 }
 
-/// The number of records in the list.
-pub(super) fn visible_row_count(frame: ScreenLayout) -> usize {
-    usize::from(list_and_record_areas(frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
-}
-
-/// The index of the record in a row of the terminal; `None` outside the list.
-pub(super) fn record_index_at(screen: &RecordsScreen, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<usize> {
-    let list = list_and_record_areas(frame).0;
-    let capacity = visible_row_count(frame);
-    let row = usize::from(y.checked_sub(list.y + 2).filter(|_| x < list.right())?);
-    index_at_row(row, first_visible_row(screen, capacity), capacity, screen.records.len())
-}
-
-fn first_visible_row(screen: &RecordsScreen, capacity: usize) -> usize {
-    visible_range(0, screen.selected_index(), capacity, screen.listed_count()).first
-}
-
-/// The area for a form beside the list on a wide terminal, so that both are visible.
+/// The area for a form below the newest records on a tall terminal, so that both are visible.
 pub fn form_area(frame: ScreenLayout) -> Option<Rect> {
-    (frame.width >= WidthBreakpoint::Full).then(|| list_and_record_areas(frame).1)
+    let y = frame.body.y + ROWS_ABOVE_FORM;
+    let height = frame.message.y.checked_sub(y).filter(|rows| *rows >= FORM_ROWS_MIN)?;
+    Some(Rect { y, height, ..frame.body })
 }
 
 /// Draws the screen into the frame's body.
@@ -83,10 +63,12 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     };
     let order = if screen.is_following() { "newest first   " } else { "oldest first   " };
     let details = [styled(order, theme.fg(ColorRole::Dim)), styled(format!("{glyph} {word}"), theme.fg(role))];
-    let inside = draw_panel(pen, list, &screen.topic, &details, !screen.is_detail_focused, frame);
-    draw_list(pen, screen, view, inside);
+    record_list(screen, view).titled(Panel::new(&*screen.topic).with_details(details)).draw(pen, list);
     if let Some(record) = screen.selected_record() {
-        draw_record_panel(pen, screen, record, view, detail, frame);
+        let title = format!("{}-{} @ {}", screen.topic, record.partition, format_offset(record.offset));
+        let panel = Panel::new(title).with_note(screen.format.name()).with_keys([("v", screen.format.next().name())]);
+        let area = panel.focused(screen.is_detail_focused).draw(pen, detail);
+        draw_detail(pen, screen, record, view, area);
     }
     if let Some((text, role)) = validation {
         draw_input_feedback(
@@ -104,28 +86,6 @@ fn draw_input_feedback(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rec
         pen.clear(Rect { y, height: 1, ..area }, ThemeBackgroundRole::Raised);
         pen.draw_text(area.x + 1, y, area.width.saturating_sub(2), line, pen.theme.fg(role));
     }
-}
-
-/// The shown record.
-fn draw_record_panel(
-    pen: &mut Pen<'_>,
-    screen: &RecordsScreen,
-    record: &DisplayRecord,
-    view: &ClusterView,
-    area: Rect,
-    frame: ScreenLayout,
-) {
-    let theme = pen.theme;
-    let title = format!("{}-{} @ {}", screen.topic, record.partition, format_offset(record.offset));
-    let now = format!("{}   ", screen.format.name());
-    let other = format!(" {}", screen.format.next().name());
-    let details = [
-        styled(now, theme.fg(ColorRole::Dim)),
-        styled("v", theme.bold(ColorRole::Focus)),
-        styled(other, theme.fg(ColorRole::Dim)),
-    ];
-    let inside = draw_panel(pen, area, &title, &details, screen.is_detail_focused, frame);
-    draw_detail(pen, screen, record, view, inside);
 }
 
 /// The request, or the edited field with its verdict. Returns the verdict if there is no room for it in the bar.
@@ -152,7 +112,7 @@ fn draw_query_bar(
         };
         x = pen.draw_text(x, y, end.saturating_sub(x), label, theme.bold(ColorRole::Focus));
         let cells = (area.width / 2).min(end.saturating_sub(x));
-        x = overlays::draw_input(pen, x, y, cells, &prompt.input, true) + 1;
+        x = draw_input(pen, x, y, cells, &prompt.input, true) + 1;
         let (text, role) = match screen.parse_prompt_input(prompt, view) {
             _ if prompt.input.value().trim().is_empty() => (help.to_owned(), ColorRole::Dim),
             Ok(_) => (format!("{} {} reads", glyphs::DONE, glyphs::ENTER), ColorRole::Sync),
@@ -213,59 +173,38 @@ fn format_read_progress(screen: &RecordsScreen) -> (ColorRole, String) {
     (if screen.skipped > 0 { ColorRole::Lag } else { ColorRole::Sync }, text)
 }
 
-fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area: Rect) {
-    let theme = pen.theme;
-    if area.height == 0 {
-        return;
-    }
-    let key_cells = (area.width / 6).clamp(8, 20);
-    let heads = [(2, 4, "PART"), (6, 12, "OFFSET")];
-    for (at, cells, head) in heads {
-        pen.draw_text_right(area.x + at, area.x + at + cells, area.y, head, theme.fg(ColorRole::Faint));
-    }
-    let time_at = area.x + 20;
-    let key_at = area.x + 34;
-    let value_at = key_at + key_cells + 2;
-    for (x, head) in [(time_at, "TIME"), (key_at, "KEY"), (value_at, "VALUE")] {
-        pen.draw_text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
-    }
-    if screen.is_empty() {
-        let text = if screen.until_ms.is_some() {
-            "The records of this moment were not recorded, because none was read then."
-        } else if screen.is_searching() {
-            "No record meets the condition so far: all records are read, the oldest first."
-        } else if screen.is_filtered() {
-            "No record meets the condition so far. / changes it, and o and t go to an offset or a time."
-        } else {
-            "No record yet. Records appear when they are committed. p sends one."
-        };
-        pen.draw_text(area.x, area.y + 1, area.width, text, theme.fg(ColorRole::Dim));
-        return;
-    }
-    let rows = usize::from(area.height - 1);
-    let chosen = screen.selected_index();
-    let shown = visible_range(0, chosen, rows, screen.listed_count());
-    let listed = screen.iter_in_list_order().enumerate().skip(shown.first).take(shown.count);
-    pen.draw_hidden_row_count(area.x + 2, area.bottom() - 1, area.width, shown.below);
-    for (y, (index, (_, record))) in (area.y + 1..).zip(listed) {
-        if index == chosen {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
-        }
-        let (glyph, role) = match record.value {
-            Some(_) => (glyphs::ALIVE, ColorRole::SyncLow),
-            None => (TOMBSTONE, ColorRole::Dim),
-        };
-        pen.draw_text(area.x, y, 1, glyph, theme.fg(role));
-        pen.draw_text_right(area.x + 2, area.x + 6, y, &record.partition.to_string(), theme.fg(ColorRole::Dim));
-        pen.draw_text_right(area.x + 6, area.x + 18, y, &format_offset(record.offset), theme.bold(ColorRole::Text));
-        pen.draw_text(time_at, y, 12, &format_timestamp(view, record.timestamp_ms), theme.fg(ColorRole::Dim));
-        let inline = screen.format.format_single_line(record);
-        let key = inline.key.unwrap_or_else(|| "–".to_owned());
-        pen.draw_text(key_at, y, key_cells, &truncate_middle(&key, key_cells), theme.fg(ColorRole::Client));
-        let value = inline.value.unwrap_or_else(|| "– tombstone".to_owned());
-        let style = theme.fg(if record.value.is_some() { ColorRole::Text } else { ColorRole::Dim });
-        pen.draw_text(value_at, y, area.right().saturating_sub(value_at), &value, style);
-    }
+fn record_list<'a>(screen: &'a RecordsScreen, view: &'a ClusterView) -> List<'a, &'a DisplayRecord> {
+    let text = |record: &DisplayRecord| screen.format.format_single_line(record);
+    let columns = vec![
+        Column::number("PARTITION", |record: &&DisplayRecord| Cell::new(record.partition.to_string(), ColorRole::Dim)),
+        Column::number("OFFSET", |record: &&DisplayRecord| Cell::new(format_offset(record.offset), ColorRole::Text)),
+        Column::word("TIME", |record: &&DisplayRecord| {
+            Cell::new(format_timestamp(view, record.timestamp_ms), ColorRole::Dim)
+        }),
+        Column::text("KEY", 8, move |record: &&DisplayRecord| {
+            Cell::new(text(record).key.unwrap_or_else(|| UNKNOWN.to_owned()), ColorRole::Client)
+        })
+        .preferring(18),
+        Column::text("VALUE", 12, move |record: &&DisplayRecord| match text(record).value {
+            Some(value) => Cell::new(value, ColorRole::Text),
+            None => Cell::new("∅ tombstone", ColorRole::Dim),
+        })
+        .preferring(80),
+    ];
+    let empty_text = if screen.until_ms.is_some() {
+        "The records of this moment were not recorded, because none was read then."
+    } else if screen.is_searching() {
+        "No record meets the condition so far: all records are read, the oldest first."
+    } else if screen.is_filtered() {
+        "No record meets the condition so far. / changes it, and o and t go to an offset or a time."
+    } else {
+        "No record yet. Records appear when they are committed. p sends one."
+    };
+
+    List::new(columns, screen.iter_in_list_order().map(|(_, record)| record))
+        .with_cursor(&screen.list, screen.selected_index())
+        .interactive(&RECORDS, ListFocus::focused_or(!screen.is_detail_focused, ListFocus::Parent))
+        .if_empty(empty_text, ColorRole::Dim)
 }
 
 /// A record's time in the format of the header: in a simulated cluster the time since its start.
@@ -283,8 +222,7 @@ pub(in crate::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64
 /// The first line of the record when its last one is visible.
 pub(super) fn max_scroll(screen: &RecordsScreen, view: &ClusterView, frame: ScreenLayout) -> usize {
     let Some(record) = screen.selected_record() else { return 0 };
-    let rows =
-        usize::from(list_and_record_areas(frame).1.height.saturating_sub(if has_borders(frame) { 2 } else { 1 }));
+    let rows = usize::from(inside(list_and_record_areas(frame).1).height);
     detail_line_count(screen, record, view, rows).saturating_sub(rows)
 }
 
@@ -364,7 +302,7 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
 
 /// Breaks the shown value into lines again, if it or its width has changed.
 pub(super) fn rewrap_value(screen: &mut RecordsScreen, frame: ScreenLayout) {
-    let cells = list_and_record_areas(frame).1.width.saturating_sub(if has_borders(frame) { 4 } else { 2 });
+    let cells = inside(list_and_record_areas(frame).1).width;
     let Some((position, record)) = screen.selected_entry() else { return };
     let cache_key = Some((*position, cells, screen.format));
     if screen.formatted.cache_key != cache_key {
@@ -419,13 +357,4 @@ fn consumed_by_groups_text(
         pieces.push(styled(text, theme.fg(role)));
     }
     pieces
-}
-
-/// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
-    let row = KeyHintRow::draw_global_keys(pen, frame);
-    if model.records.as_ref().is_some_and(|screen| screen.prompt.is_some()) {
-        return row.draw_keys(pen, &[(glyphs::ENTER, "read"), ("Esc", "leave it")]);
-    }
-    row.draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model));
 }

@@ -10,6 +10,7 @@ pub(crate) use state::TopicsScreen;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
+use crate::layout::TimelineHeight;
 use crate::screen::Screen;
 use kafkarium_view::TopicsViewRequest;
 
@@ -19,25 +20,25 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     tab: key_binding("5", "topics and their settings", |model| super::show_screen(model, Screen::Topics)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
+    timeline_height: TimelineHeight::Less,
     request: |model, want| {
-        let TopicsScreen { list, internal, sort, .. } = &model.topics;
+        let TopicsScreen { list, internal, .. } = &model.topics;
+        let total = model.view.topics.as_ref().map_or(0, |topics| topics.total);
+        let (sort, is_reversed) = view::host_order(list.order.as_ref());
         want.topics = Some(TopicsViewRequest {
-            first_row: list.first,
+            first_row: list.window_start(want.row_count, total),
             row_count: want.row_count,
             selected: list.selected.clone(),
             internal: *internal,
-            filter: list.active_filter().to_owned(),
-            sort: *sort,
+            filter: list.filter.clone(),
+            sort,
+            is_reversed,
             spark_samples: 16,
         });
     },
     on_view: update::on_view,
     on_cluster_change: |model| (model.topics, model.records, model.query) = (TopicsScreen::default(), None, None),
-    on_key: |model, key| model.topics.list.on_filter_key(key).then(Vec::new),
-    on_paste: |model, text| model.topics.list.on_filter_paste(text),
-    filter_prompt: view::filter_prompt,
-    on_move: update::on_move,
-    on_click: update::on_click,
+    actions: update::actions,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -1,17 +1,15 @@
 //! The state of the Topics screen.
 
 use crate::list::ListState;
-use kafkarium_view::{TopicDetail, TopicSort};
 use std::sync::Arc;
 
 /// The state of the Topics screen: the selected topic and setting, the order, and the focused pane.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct TopicsScreen {
     /// The topics.
     pub list: ListState<Arc<str>>,
     /// Kafka's own topics are shown too.
     pub internal: bool,
-    pub sort: TopicSort,
     /// The settings get the keys, not the list.
     pub is_settings_focused: bool,
     /// The form for the selected topic opens when the view has its settings.
@@ -23,9 +21,15 @@ pub struct TopicsScreen {
     pub created: Option<(Arc<str>, u64)>,
 }
 
-impl TopicsScreen {
-    /// The index of the selected setting.
-    pub(crate) fn selected_setting_index(&self, detail: &TopicDetail) -> usize {
-        self.settings.selected_index_in(detail.settings.iter().map(|setting| &setting.name))
+impl Default for TopicsScreen {
+    fn default() -> TopicsScreen {
+        TopicsScreen {
+            list: ListState::sorted_by(super::view::HEALTH, false),
+            internal: false,
+            is_settings_focused: false,
+            is_edit_pending: false,
+            settings: ListState::default(),
+            created: None,
+        }
     }
 }

@@ -3,47 +3,40 @@
 //! Invariants: the selected topic and setting are names. A change is a line of the command language, shown before it
 //! runs.
 
-use super::view::{list_capacity, topic_index_at};
-use crate::layout::ScreenLayout;
-use crate::list::SelectionMove;
+use super::view::setting_list;
+use crate::list::ListSpec;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::{Dialog, form};
+use crate::overlays::forms::topic::alter_topic_form;
+use crate::overlays::menu::{Actions, MenuItem};
+use crate::pen::width;
 use crate::screen::Screen;
 use crate::screens::pipelines::SelectablePipelineNode;
-use crate::screens::{MouseClick, cluster, query, records};
-use crate::update::actions::{dismiss_notices, open_new_topic_form, reject_if_read_only};
+use crate::screens::{cluster, query, records};
+use crate::update::actions::{dismiss_notices, open_form, open_new_topic_form, reject_if_read_only};
 use crate::update::changes;
-use kafkarium_view::{PartitionName, TopicConfigSourceView, TopicDetail, TopicListView, TopicSort};
+use kafkarium_view::{PartitionName, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView};
 use std::sync::Arc;
 
-/// A key of movement, in the topics or the settings of one.
-pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let view = Arc::clone(&model.view);
-    let Some(topics) = view.topics.as_ref().filter(|_| !matches!(to, SelectionMove::Left | SelectionMove::Right))
-    else {
-        return Vec::new();
-    };
-    if model.topics.is_settings_focused {
-        let settings = topics.detail.iter().flat_map(|detail| &detail.settings);
-        model.topics.settings.move_selection_in(to, settings.map(|setting| setting.name).collect(), 10);
-    } else {
-        let index = to.target_index(model.topics.list.index, topics.total, visible_row_count(model, topics));
-        select_topic(model, topics, index);
-    }
-    Vec::new()
-}
+pub(super) static TOPICS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.topics.list),
+    select: |model, index| {
+        let name = model.view.topics.as_ref().and_then(|topics| topic_name_at(topics, index));
+        model.topics.list.select_index(index, name);
+        model.topics.is_settings_focused = false;
+        Vec::new()
+    },
+};
 
-/// The number of visible topics.
-fn visible_row_count(model: &Model, topics: &TopicListView) -> usize {
-    model.layout().map_or(10, |frame| list_capacity(topics, frame)).max(1)
-}
-
-fn select_topic(model: &mut Model, topics: &TopicListView, index: usize) {
-    let capacity = visible_row_count(model, topics);
-    model.topics.list.select_index(index, topic_name_at(topics, index));
-    model.topics.list.scroll_to_selection(topics.total, capacity, |_| true);
-}
+pub(super) static SETTINGS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.topics.settings),
+    select: |model, index| {
+        let names = selected_topic_detail(model).map(|detail| setting_list(model, detail).keys(|setting| setting.name));
+        model.topics.settings.select_among(names.unwrap_or_default(), index);
+        model.topics.is_settings_focused = true;
+        Vec::new()
+    },
+};
 
 /// The name of the topic at an index, if the view has it.
 fn topic_name_at(topics: &TopicListView, index: usize) -> Option<Arc<str>> {
@@ -51,26 +44,34 @@ fn topic_name_at(topics: &TopicListView, index: usize) -> Option<Arc<str>> {
 }
 
 /// The selected topic. The view may still have the details of another one.
-fn selected_topic(model: &Model) -> Option<Arc<str>> {
+pub(super) fn selected_topic(model: &Model) -> Option<Arc<str>> {
     model.view.topics.as_ref().filter(|topics| topics.total > 0)?;
     model.topics.list.selected.clone().filter(|_| !model.topics.list.is_item_pending)
 }
 
 /// Its settings, if the view has them.
-fn selected_topic_detail(model: &Model) -> Option<&TopicDetail> {
+pub(super) fn selected_topic_detail(model: &Model) -> Option<&TopicDetail> {
     let detail = model.view.topics.as_ref()?.detail.as_deref()?;
     (Some(&detail.row.name) == selected_topic(model).as_ref()).then_some(detail)
 }
 
-/// One step up: from the settings to the topics, then removes the filter, then opens the Cluster screen.
+/// The selected setting, while the settings have the focus.
+fn selected_setting(model: &Model) -> Option<&TopicConfigRow> {
+    let detail = selected_topic_detail(model).filter(|_| model.topics.is_settings_focused)?;
+    setting_list(model, detail).selected_row().copied()
+}
+
+/// One step up: removes the filter of the list, then goes from the settings to the topics, then opens the Cluster screen.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) {
-    } else if model.topics.is_settings_focused {
-        model.topics.is_settings_focused = false;
-    } else if model.topics.list.filter.is_empty() {
+        return Vec::new();
+    }
+
+    let topics = &mut model.topics;
+    if topics.is_settings_focused {
+        topics.is_settings_focused = topics.settings.clear_filter();
+    } else if !topics.list.clear_filter() {
         model.screen = Screen::Cluster;
-    } else {
-        model.topics.list.filter.clear();
     }
     Vec::new()
 }
@@ -116,25 +117,9 @@ pub(super) fn toggle_internal_topics(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Changes the order: the worst first, by name, the largest first.
-pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
-    model.topics.sort = match model.topics.sort {
-        TopicSort::WorstFirst => TopicSort::Size,
-        TopicSort::Size => TopicSort::Name,
-        TopicSort::Name => TopicSort::WorstFirst,
-    };
-    model.topics.list.first = 0;
-    Vec::new()
-}
-
 /// Between the topics and the settings of one.
 pub(super) fn switch_focus(model: &mut Model) -> Vec<Cmd> {
-    model.topics.is_settings_focused = !model.topics.is_settings_focused;
-    Vec::new()
-}
-
-pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
-    model.topics.list.start_filter_input();
+    model.topics.is_settings_focused = !model.topics.is_settings_focused && selected_topic(model).is_some();
     Vec::new()
 }
 
@@ -151,62 +136,42 @@ pub(super) fn open_alter_topic_form(model: &mut Model) -> Vec<Cmd> {
         model.topics.is_edit_pending = true;
         return Vec::new();
     };
-    let setting =
-        detail.settings.get(model.topics.selected_setting_index(detail)).filter(|_| model.topics.is_settings_focused);
-    let line = setting.map(|setting| format!("{}={}", setting.name, setting.value.as_deref().unwrap_or_default()));
-    let form = form::TopicActionForm::for_alter(detail, line.as_deref(), &view);
-    model.overlays.push(Dialog::Form(Box::new(form)));
-    Vec::new()
+    let setting = selected_setting(model).map(|it| format!("{}={}", it.name, it.value.as_deref().unwrap_or_default()));
+    let form = alter_topic_form(detail, setting, &view);
+    open_form(model, form)
 }
 
-/// Opens the other actions on it.
-pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
-    let Some(detail) = selected_topic_detail(model) else { return Vec::new() };
+/// The commands on the selected topic and setting.
+pub(super) fn actions(model: &Model) -> Actions {
+    let Some(detail) = selected_topic_detail(model) else { return Actions::default() };
     let name = &detail.row.name;
     let mut items = vec![
-        changes::new_menu_item(
-            'i',
-            "describe",
-            "partitions with leaders and offsets",
-            format!("topic describe {name}"),
-        ),
-        changes::new_menu_item(
+        MenuItem::command('i', "describe", "partitions with leaders and offsets", format!("topic describe {name}")),
+        MenuItem::command(
             's',
             "settings",
             "all of them, with where they are set",
             format!("config describe topic {name} --all"),
         ),
     ];
-    let setting = &detail.settings.get(model.topics.selected_setting_index(detail));
-    if let Some(setting) = setting.filter(|setting| setting.set_by == TopicConfigSourceView::Topic) {
+    if let Some(setting) = selected_setting(model).filter(|setting| setting.set_by == TopicConfigSourceView::Topic) {
         let line = format!("config alter topic {name} --delete {}", setting.name);
-        items.push(changes::new_menu_item('b', format!("{} back", setting.name), "use the cluster's value", line));
+        items.push(MenuItem::command('b', format!("{} back", setting.name), "use the cluster's value", line));
     }
     let replicas = detail.row.replicas;
     if (replicas as usize) < model.view.brokers.len() {
         let line = format!("topic replicate {name} {}", replicas + 1);
-        items.push(changes::new_menu_item('+', "one replica more", "of every partition", line));
+        items.push(MenuItem::command('+', "one replica more", "of every partition", line));
     }
     if replicas > 1 {
         let line = format!("topic replicate {name} {}", replicas - 1);
-        items.push(changes::new_menu_item('-', "one replica fewer", "of every partition", line));
+        items.push(MenuItem::command('-', "one replica fewer", "of every partition", line));
     }
     if model.view.brokers.len() > 1 {
-        items.push(changes::new_menu_item('m', "spread", "equal shares for all brokers", format!("spread {name}")));
+        items.push(MenuItem::command('m', "spread", "equal shares for all brokers", format!("spread {name}")));
     }
-    items.push(changes::new_menu_item('D', "delete", "with all its records", changes::delete_topic_command(name)));
-    let title = format!("Topic {name}");
-    changes::open_menu(model, title, items)
-}
-
-/// A click selects a row; a double click opens it.
-pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
-    let view = Arc::clone(&model.view);
-    let topics = view.topics.as_ref()?;
-    let index = topic_index_at(model, topics, frame, click.at.1)?;
-    model.topics.is_settings_focused = false;
-    select_topic(model, topics, index);
-    Some(if click.is_double { open_selected(model) } else { Vec::new() })
+    items.push(MenuItem::command('D', "delete", "with all its records", changes::delete_topic_command(name)));
+    Actions { title: format!("Topic {name}"), items }
 }
 
 /// A new view has the name of a selected topic beyond the last window, or of the first selection.
@@ -214,16 +179,12 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let cmds = records::on_view(model);
     let view = Arc::clone(&model.view);
     let Some(topics) = &view.topics else { return cmds };
-    let capacity = visible_row_count(model, topics);
-    let list = &mut model.topics.list;
-    if list.is_item_pending {
-        list.select_index(list.index, topic_name_at(topics, list.index));
-    } else if let Some(detail) = &topics.detail {
-        list.select_index(topics.selected_index, Some(Arc::clone(&detail.row.name)));
-        if std::mem::take(&mut list.is_index_pending) {
-            list.scroll_to_selection(topics.total, capacity, |_| true);
-        }
-    }
+
+    let selected = topics.detail.as_ref().map(|detail| (topics.selected_index, Arc::clone(&detail.row.name)));
+    model.topics.list.sync_window(topics.total, selected, |index| topic_name_at(topics, index));
+    model.topics.list.measure_names(topics.rows.iter().map(|row| width(&row.name)));
+    model.topics.is_settings_focused &= topics.total > 0;
+
     if std::mem::take(&mut model.topics.is_edit_pending)
         && model.overlays.is_empty()
         && selected_topic_detail(model).is_some()

@@ -5,14 +5,16 @@
 //! Not here: decoding (the host does it, for one message).
 
 use super::state::selected_message;
+use super::update::FIELDS;
+use crate::list::{Cell, Column, List, ListFocus};
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, truncate_middle, width, wrap};
-use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::theme::ColorRole;
 use kafkarium_view::{
     NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
 };
-use ratatui::layout::Rect;
+use ratatui::layout::{Margin, Rect};
 use std::ops::Range;
 
 /// Bytes in a row of the dump.
@@ -51,13 +53,6 @@ impl WireDetailPanelLayout {
     }
 }
 
-/// The first visible field in a list of this many rows.
-fn first_visible_field(model: &Model, detail: &NetworkMessageDetail, rows: u16) -> usize {
-    let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
-    let room = usize::from(rows);
-    at.saturating_sub(room / 2).min(detail.fields.len().saturating_sub(room))
-}
-
 /// The first visible row of bytes, without the heading.
 fn first_hex_row(model: &Model, detail: &NetworkMessageDetail, height: u16) -> usize {
     let rows = usize::from(height.saturating_sub(1));
@@ -71,14 +66,10 @@ fn selected_byte_range(model: &Model, detail: &NetworkMessageDetail) -> Option<R
     detail.fields.get(at).filter(|_| model.wire.is_detail_focused)?.range.clone()
 }
 
-/// The field at a cell: that of the row, or the innermost one with the byte.
+/// The innermost field with the byte at a cell.
 pub(crate) fn field_at(model: &Model, wire: &NetworkMessagesView, area: Rect, x: u16, y: u16) -> Option<usize> {
     let detail = wire.detail.as_ref()?;
     let layout = WireDetailPanelLayout::new(detail, area);
-    if layout.list.contains((x, y).into()) {
-        let index = first_visible_field(model, detail, layout.list.height) + usize::from(y - layout.list.y);
-        return (index < detail.fields.len()).then_some(index);
-    }
     let row = y.checked_sub(layout.dump.y + 1).filter(|_| layout.dump.contains((x, y).into()))?;
     let column = usize::from(x.checked_sub(layout.dump.x + 5)?) / 3;
     let row = first_hex_row(model, detail, layout.dump.height) + usize::from(row);
@@ -124,35 +115,27 @@ fn delivery_status(message: &NetworkMessageRow) -> (String, ColorRole) {
 }
 
 fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail, area: Rect) {
-    let theme = pen.theme;
-    let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
-    let first = first_visible_field(model, detail, area.height);
-    let names = (area.width / 2).min(26);
-    let step = if area.width < 44 { 1 } else { 2 };
-    for (y, (index, field)) in (area.y..area.bottom()).zip(detail.fields.iter().enumerate().skip(first)) {
-        if index == at && model.wire.is_detail_focused {
-            pen.set_background(Rect { y, height: 1, ..area }, ThemeBackgroundRole::Selection);
-        }
-        let indent = u16::try_from(field.depth * step).unwrap_or(0).min(names.saturating_sub(9));
-        let name_cells = if field.value.is_empty() { area.width - indent } else { names - indent - 1 };
-        let name = truncate_middle(&field.name, name_cells).into_owned();
-        let x = pen.draw_text(area.x + indent, y, name_cells, &name, theme.fg(ColorRole::Dim)).max(area.x + names);
-        let byte_range =
-            field.range.as_ref().map_or_else(String::new, |range| format!("{}–{}", range.start, range.end));
-        let has_range = model.wire.is_detail_focused && index == at && !byte_range.is_empty();
-        let cells = area.right().saturating_sub(x + if has_range { width(&byte_range) + 1 } else { 0 });
-        let after = pen.draw_text(x, y, cells, &truncate_middle(&field.value, cells), theme.bold(ColorRole::Text));
-        let left = (x + cells).saturating_sub(after + 1);
-        if !field.note.is_empty() && width(&field.note) <= left {
-            pen.draw_text(after + 1, y, left, &field.note, theme.fg(ColorRole::Dim));
-        }
-        if has_range {
-            pen.draw_text_right(x, area.right(), y, &byte_range, theme.fg(ColorRole::Focus));
-        }
-    }
-    if detail.fields.is_empty() {
-        pen.draw_text(area.x, area.y, area.width, "It cannot be written as bytes.", theme.fg(ColorRole::Dim));
-    }
+    let columns = vec![
+        Column::text("FIELD", 14, |field: &&NetworkMessageField| {
+            Cell::new(format!("{:1$}{2}", "", field.depth, field.name), ColorRole::Dim)
+        })
+        .preferring(24),
+        Column::text("VALUE", 10, |field: &&NetworkMessageField| {
+            Cell::new(format!("{} {}", field.value, field.note), ColorRole::Text)
+        })
+        .preferring(24),
+        Column::number("BYTES", |field: &&NetworkMessageField| {
+            let range = field.range.as_ref().map(|range| format!("{}–{}", range.start, range.end));
+            Cell::new(range.unwrap_or_default(), ColorRole::Dim)
+        })
+        .priority(1),
+    ];
+
+    List::new(columns, &detail.fields)
+        .with_cursor(&model.wire.fields, model.wire.fields.index)
+        .interactive(&FIELDS, ListFocus::focused_or(model.wire.is_detail_focused, ListFocus::Unfocused))
+        .if_empty("It cannot be written as bytes.", ColorRole::Dim)
+        .draw(pen, area.outer(Margin::new(1, 0)));
 }
 
 fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail, area: Rect) {

@@ -27,13 +27,12 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
         want.wire = Some(NetworkMessagesRequest {
             selected: list.selected,
             routine: *shows_routine,
-            filter: list.active_filter().to_owned(),
+            filter: list.filter.clone(),
         });
     },
     on_cluster_change: |model| model.wire = WireScreen::default(),
-    on_key: |model, key| model.wire.list.on_filter_key(key).then(Vec::new),
-    on_paste: |model, text| model.wire.list.on_filter_paste(text),
-    filter_prompt: view::filter_prompt,
+    match_count: |model| Some(model.view.wire.as_ref()?.messages.len()),
+    actions: |model| update::actions(model).unwrap_or_default(),
     on_move: update::on_move,
     on_click: update::on_click,
     headline: headline::healthy_headline,

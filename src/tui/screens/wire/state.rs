@@ -1,6 +1,6 @@
 //! The state of the Wire screen.
 
-use crate::list::ListState;
+use crate::list::{ListCursor, ListState};
 use crate::model::Model;
 use kafkarium_view::{NetworkMessageRow, NetworkMessagesView};
 
@@ -14,7 +14,7 @@ pub struct WireScreen {
     /// The fields of the message get the keys, not the list.
     pub is_detail_focused: bool,
     /// The fields of the message, by index.
-    pub fields: ListState<()>,
+    pub fields: ListCursor,
 }
 
 /// The shown message: the selected one, else the host's choice, else the newest.

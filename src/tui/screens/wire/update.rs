@@ -6,13 +6,15 @@
 use super::state::selected_message;
 use super::view::{WireScreenClickTarget, hit_test, visible_row_count};
 use crate::layout::ScreenLayout;
-use crate::list::{ListState, SelectionMove};
+use crate::list::input::move_in_focused;
+use crate::list::{ListCursor, ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
+use crate::overlays::menu::{Actions, MenuItem};
 use crate::screen::Screen;
 use crate::screens::MouseClick;
 use crate::update::actions::dismiss_notices;
-use crate::update::{changes, time};
+use crate::update::time;
 use kafkarium_command::Command;
 use kafkarium_view::{CapturedMessageEndpoint, NetworkMessageRow, NetworkMessagesView};
 use std::sync::Arc;
@@ -20,17 +22,30 @@ use std::sync::Arc;
 /// How much later a delayed message arrives.
 const DELAY: &str = "120ms";
 
+/// The diagram selects its messages itself.
+pub(super) static MESSAGES: ListSpec =
+    ListSpec { cursor: |model| Some(&mut model.wire.list), select: |_, _| Vec::new() };
+
+pub(super) static FIELDS: ListSpec = ListSpec {
+    cursor: |model| Some(&mut model.wire.fields),
+    select: |model, index| {
+        select_field(model, index);
+        Vec::new()
+    },
+};
+
+fn select_field(model: &mut Model, index: usize) {
+    model.wire.is_detail_focused = true;
+    model.wire.fields.index = index;
+}
+
 /// A key of movement, in the messages or the fields of one.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    if matches!(to, SelectionMove::Left | SelectionMove::Right) {
-        return Vec::new();
+    if model.wire.is_detail_focused {
+        return move_in_focused(model, to);
     }
     let view = Arc::clone(&model.view);
-    let Some(wire) = &view.wire else { return Vec::new() };
-    if model.wire.is_detail_focused {
-        let fields = wire.detail.as_ref().map_or(0, |detail| detail.fields.len());
-        model.wire.fields.move_selection(to, fields, 10, |_| Some(()));
-    } else {
+    if let Some(wire) = view.wire.as_ref().filter(|_| !to.is_horizontal()) {
         move_selection(model, wire, to);
     }
     Vec::new()
@@ -49,17 +64,12 @@ fn move_selection(model: &mut Model, wire: &NetworkMessagesView, to: SelectionMo
 /// Selects a message, or follows the newest.
 fn select_message(model: &mut Model, message: Option<u64>) {
     model.wire.list.selected = message;
-    model.wire.fields = ListState::default();
+    model.wire.fields = ListCursor::default();
 }
 
 /// Between the messages and the fields of one.
 pub(super) fn switch_focus(model: &mut Model) -> Vec<Cmd> {
     model.wire.is_detail_focused = !model.wire.is_detail_focused;
-    Vec::new()
-}
-
-pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
-    model.wire.list.start_filter_input();
     Vec::new()
 }
 
@@ -124,10 +134,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
             }
             model.wire.is_detail_focused = click.is_double;
         }
-        WireScreenClickTarget::Field(index) => {
-            model.wire.is_detail_focused = true;
-            model.wire.fields.select_index(index, Some(()));
-        }
+        WireScreenClickTarget::Field(index) => select_field(model, index),
         WireScreenClickTarget::Detail => model.wire.is_detail_focused = true,
         WireScreenClickTarget::Nothing => return None,
     }
@@ -152,33 +159,29 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Opens the actions on similar messages, and on their link.
-pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
-    let view = Arc::clone(&model.view);
-    let Some(message) = view.wire.as_ref().and_then(|wire| selected_message(model, wire)) else { return Vec::new() };
-    if !view.host.can.faults {
-        return Vec::new();
-    }
+/// The commands on similar messages, and on their link.
+pub(super) fn actions(model: &Model) -> Option<Actions> {
+    let message = selected_message(model, model.view.wire.as_ref().filter(|_| model.view.host.can.faults)?)?;
     let link = format!("{} to {}", endpoint_name(&message.from), endpoint_name(&message.to));
     let mut items = vec![
-        changes::new_menu_item(
+        MenuItem::command(
             'd',
             format!("drop the next {}", format_message_kind(message)),
             "one message, never seen again",
             format_drop_command(message),
         ),
-        changes::new_menu_item('o', "hold the link", "kept until released", format!("link hold {link}")),
-        changes::new_menu_item('r', "release the link", "delivers what is held", format!("link release {link}")),
-        changes::new_menu_item(
+        MenuItem::command('o', "hold the link", "kept until released", format!("link hold {link}")),
+        MenuItem::command('r', "release the link", "delivers what is held", format!("link release {link}")),
+        MenuItem::command(
             't',
             "delay the link",
             "120 ms later, up to 40 more",
             format!("link delay {link} 120ms --jitter 40ms"),
         ),
     ];
-    items.push(changes::new_menu_item('c', "cut the link", "the way back works", format!("link cut {link}")));
-    items.push(changes::new_menu_item('e', "heal the link", "removes all of its faults", format!("link heal {link}")));
-    changes::open_menu(model, format!("{} to {}", message.api, endpoint_name(&message.to)), items)
+    items.push(MenuItem::command('c', "cut the link", "the way back works", format!("link cut {link}")));
+    items.push(MenuItem::command('e', "heal the link", "removes all of its faults", format!("link heal {link}")));
+    Some(Actions { title: format!("{} to {}", message.api, endpoint_name(&message.to)), items })
 }
 
 fn format_message_kind(message: &NetworkMessageRow) -> String {

@@ -16,15 +16,15 @@ use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::{format_count, format_duration};
 use crate::pen::{Pen, styled, truncate_middle};
-use crate::screens::FilterPrompt;
 use crate::theme::ColorRole;
+use crate::widgets::panel::{Panel, inside};
 use kafkarium_view::{ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView, ViewTimeMode};
-use ratatui::layout::{Margin, Rect};
+use ratatui::layout::Rect;
 
-/// The rows of the panel for messages in flight, with its border.
-const IN_FLIGHT_ROWS: u16 = 4;
+/// The rows of the panel for messages in flight, with its title.
+const IN_FLIGHT_ROWS: u16 = 3;
 
-/// The panes: insides of panels, one cell from their borders.
+/// The panes, each as its panel and the inside. They have the same height if there is no room for a title.
 struct WireScreenLayout {
     /// The diagram's panel and its inside, unless only the fields are shown.
     diagram: Option<(Rect, Rect)>,
@@ -37,13 +37,13 @@ impl WireScreenLayout {
     fn new(model: &Model, view: &ClusterView, wire: &NetworkMessagesView, frame: ScreenLayout) -> WireScreenLayout {
         let body = frame.body;
         let narrow = |area: Rect| (area, Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area });
-        let framed = |area: Rect| (area, area.inner(Margin::new(2, 1)));
+        let titled = |area: Rect| (area, inside(area));
         let has_flight = !matches!(view.clock, ViewTimeMode::Live { .. }) || !wire.breaks.is_empty();
         if frame.width < WidthBreakpoint::Medium || frame.height < HeightBreakpoint::Middle {
             let rows = u16::from(has_flight && !model.wire.is_detail_focused);
             let (list, flight) = split_bottom_rows(body, rows);
             return match model.wire.is_detail_focused {
-                true => WireScreenLayout { diagram: None, in_flight: None, detail: Some(narrow(body)) },
+                true => WireScreenLayout { diagram: None, in_flight: None, detail: Some(titled(body)) },
                 false => WireScreenLayout { diagram: Some(narrow(list)), in_flight: flight.map(narrow), detail: None },
             };
         }
@@ -51,7 +51,7 @@ impl WireScreenLayout {
         let left = Rect { width: body.width - right - 1, ..body };
         let side = Rect { x: left.right() + 1, width: right, ..body };
         let (list, flight) = split_bottom_rows(left, if has_flight { IN_FLIGHT_ROWS } else { 0 });
-        WireScreenLayout { diagram: Some(framed(list)), in_flight: flight.map(framed), detail: Some(framed(side)) }
+        WireScreenLayout { diagram: Some(titled(list)), in_flight: flight.map(titled), detail: Some(titled(side)) }
     }
 }
 
@@ -116,28 +116,22 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         return;
     };
     let panes = WireScreenLayout::new(model, view, wire, frame);
-    let theme = pen.theme;
     let on_detail = model.wire.is_detail_focused;
-    let dim = theme.fg(ColorRole::Dim);
     if let Some((outside, inside)) = panes.diagram {
-        if outside != inside && outside.height > inside.height {
-            let details = [styled(format_filter_status(model, wire), dim)];
-            pen.draw_pane_border(outside, "Messages", &details, !on_detail);
+        if outside.height > inside.height {
+            Panel::new("Messages").with_note(format_filter_status(model, wire)).focused(!on_detail).draw(pen, outside);
         }
         sequence_diagram::draw(pen, model, view, wire, inside);
     }
     if let Some((outside, inside)) = panes.in_flight {
         if outside.height > inside.height {
-            let details = [styled("in the order of arrival", dim)];
-            pen.draw_pane_border(outside, "In flight", &details, false);
+            Panel::new("In flight").with_note("in the order of arrival").draw(pen, outside);
         }
-        draw_in_flight_list(pen, view, wire, inside);
+        draw_in_flight_list(pen, wire, inside);
     }
     if let Some((outside, inside)) = panes.detail {
-        if outside.height > inside.height {
-            let (title, details) = detail::panel_titles(wire);
-            pen.draw_pane_border(outside, &title, &[styled(details, dim)], on_detail);
-        }
+        let (title, size) = detail::panel_titles(wire);
+        Panel::new(title).with_note(size).focused(on_detail).draw(pen, outside);
         detail::draw_message_detail(pen, model, wire, inside);
     }
 }
@@ -154,11 +148,10 @@ pub(super) fn in_flight_messages(wire: &NetworkMessagesView) -> Vec<&NetworkMess
     messages
 }
 
-/// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the right the keys, and the APIs that pause time.
-fn draw_in_flight_list(pen: &mut Pen<'_>, view: &ClusterView, wire: &NetworkMessagesView, area: Rect) {
+/// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the right the APIs that pause time.
+fn draw_in_flight_list(pen: &mut Pen<'_>, wire: &NetworkMessagesView, area: Rect) {
     let theme = pen.theme;
     let messages = in_flight_messages(wire);
-    let keys = [(".", " next  "), (">", " deliver  "), ("d", " drop  "), ("t", " delay")];
     for y in area.y..area.bottom() {
         let index = usize::from(y - area.y);
         let mut end = area.right();
@@ -192,12 +185,7 @@ fn draw_in_flight_list(pen: &mut Pen<'_>, view: &ClusterView, wire: &NetworkMess
             styled(format!("   {}", format_transit_progress(wire, message)), theme.fg(ColorRole::Dim)),
             styled(if is_last { format!("   and {more} more") } else { String::new() }, theme.fg(ColorRole::Faint)),
         ];
-        let at = pen.draw_styled(area.x, y, end.saturating_sub(area.x + 1), &pieces);
-        if index == 0 && view.host.can.step && area.height > 1 {
-            let of = |(key, word)| theme.styled_key_hint(key, word);
-            let pieces: Vec<_> = keys.into_iter().flat_map(of).collect();
-            pen.draw_styled_right(at + 2, end, y, &pieces);
-        }
+        pen.draw_styled(area.x, y, end.saturating_sub(area.x + 1), &pieces);
     }
 }
 
@@ -222,11 +210,4 @@ fn format_filter_status(model: &Model, wire: &NetworkMessagesView) -> String {
         "" => format!("{shown} of {}{lost}{routine}", wire.recorded),
         filter => format!("/{filter}   {shown} of {}{lost}", wire.recorded),
     }
-}
-
-/// The filter while it is typed.
-pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
-    let match_count = model.view.wire.as_ref().map_or(0, |wire| wire.messages.len());
-    let escape_hint = " show all   API, broker, client, error; ! inverts";
-    Some(FilterPrompt { input: model.wire.list.filter_input.as_ref()?, match_count, escape_hint })
 }

@@ -695,6 +695,12 @@ impl ConsoleBackend for FakeCluster {
             fn group_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }
+            fn load_candidates(&self) -> Vec<CompletionCandidate> {
+                Vec::new()
+            }
+            fn consumer_candidates(&self) -> Vec<CompletionCandidate> {
+                Vec::new()
+            }
             fn transactional_id_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }

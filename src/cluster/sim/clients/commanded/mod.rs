@@ -14,6 +14,7 @@ use crate::clients::ClientContext;
 use kafkarium_admin::reassignment::ReassignmentRunner;
 use kafkarium_base::time::Instant;
 use kafkarium_client::Client;
+use kafkarium_view::OwnClient;
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{ClockSpeed, OneShotConsumer};
@@ -45,6 +46,17 @@ impl SimWorkloadClient {
             SimWorkloadClient::Writer(_) | SimWorkloadClient::Reader(_) | SimWorkloadClient::Reassignment(_) => {
                 "kafkarium"
             }
+        }
+    }
+
+    /// Its description, if it is a load or a member that runs.
+    pub(crate) fn to_own_client(&self) -> Option<OwnClient> {
+        match self {
+            SimWorkloadClient::Load(load) if load.status.is_running => Some(OwnClient::load(&load.name)),
+            SimWorkloadClient::GroupMember(member) if member.is_running() => {
+                Some(OwnClient::consumer(&member.name, &member.group))
+            }
+            _ => None,
         }
     }
 

@@ -333,6 +333,9 @@ impl ObservedGroups {
         if request.by_lag {
             shown.sort_by_key(|(_, known)| std::cmp::Reverse(known.lag));
         }
+        if request.is_reversed {
+            shown.reverse();
+        }
 
         let is_selected = |(name, _): &(&Arc<str>, &Arc<ObservedGroup>)| request.selected.as_ref() == Some(*name);
         let selected_index = shown.iter().position(is_selected).unwrap_or(0);

@@ -1,0 +1,26 @@
+//! The one list of the console. A screen declares [`Column`]s and supplies rows; widths, names, selection, scrolling, sorting,
+//! filtering and clicks are here.
+//!
+//! ```text
+//!  Topics ─────────────────────────────────────────────────── 6 of 240
+//!  NAME ↑  (… is com.example.prod.)   PARTITIONS  HEALTH
+//!  ● …billing.invoice.created.v1               6  all in sync         ┃
+//! ▍● …billing.invoice.dead-letter.v1           2  all in sync         │
+//!  com.example.prod.billing.invoice.dead-letter.v1
+//! ```
+//! Invariants: different names never look the same. The selected row is visible, with its whole name. A wider list never shows
+//! less, and rows and columns that are left out are counted. The cost depends on the rows near the selection only.
+
+mod column;
+pub(crate) mod input;
+mod names;
+mod state;
+mod view;
+
+pub(crate) use column::{Cell, Column};
+pub(crate) use input::ListSpec;
+pub(crate) use names::{FittedNames, shorten_names};
+pub use state::{ListCursor, ListOrder, ListState, SelectionMove};
+pub(crate) use state::{scroll_offset_for, visible_rows};
+pub use view::DrawnList;
+pub(crate) use view::{List, ListFocus, draw_scrollbar, format_position};

@@ -1,0 +1,210 @@
+//! Fits the names of a list into a column: first a prefix that most of them share is folded, then each is shortened around the
+//! characters that distinguish it from the others.
+//!
+//! Invariants: different names get different texts, and a wider column shows no less of them.
+
+use crate::pen::{longest_fitting, truncate_end, width};
+use std::borrow::Cow;
+use std::ops::Range;
+use unicode_width::UnicodeWidthChar;
+
+/// The characters that end a word of a name.
+const SEPARATORS: [char; 6] = ['.', '-', '_', '/', ':', ' '];
+/// A shorter prefix saves too little to be worth its explanation.
+const PREFIX_CELLS_MIN: u16 = 4;
+/// The cells of `… is `, which precedes the prefix in the heading.
+const PREFIX_NOTE_CELLS: u16 = 5;
+
+/// The visible names of a list, as they are drawn.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct FittedNames<'a> {
+    /// What a leading `…` stands for; empty if nothing is folded.
+    pub prefix: &'a str,
+    pub texts: Vec<Cow<'a, str>>,
+}
+
+impl<'a> FittedNames<'a> {
+    /// Fits `names[visible]` into `cells` cells. The other names and `widest`, the width of the longest name of the whole list,
+    /// keep the prefix the same while the user scrolls.
+    pub(crate) fn new(names: &[&'a str], visible: Range<usize>, widest: u16, cells: u16) -> FittedNames<'a> {
+        let prefix = prefix_to_fold(names, widest, cells);
+        let fold = |name: &&'a str| match name.strip_prefix(prefix) {
+            Some(rest) if !prefix.is_empty() && !rest.is_empty() => Cow::Owned(format!("…{rest}")),
+            _ => Cow::Borrowed(*name),
+        };
+        let folded = names[visible].iter().map(fold).collect();
+
+        FittedNames { prefix, texts: shorten_names(folded, cells) }
+    }
+
+    /// The heading of the column, with the folded prefix if there is one.
+    pub(crate) fn heading(&self, heading: &str, cells: u16) -> String {
+        if self.prefix.is_empty() {
+            return heading.to_owned();
+        }
+
+        let note = format!("… is {}", self.prefix);
+        longest_fitting(&[&format!("{heading}  ({note})"), &format!("{heading} {note}"), &note], cells).to_owned()
+    }
+}
+
+/// The prefix that leaves the fewest characters to be cut, and of equal ones the shortest. It ends a word, most names have it, and
+/// the heading has room for it.
+fn prefix_to_fold<'a>(names: &[&'a str], widest: u16, cells: u16) -> &'a str {
+    if widest <= cells || names.len() < 2 {
+        return "";
+    }
+
+    // A prefix of more than half of the names is also one of their median.
+    let mut sorted = names.to_vec();
+    let median = *sorted.select_nth_unstable(names.len() / 2).1;
+    let is_foldable = |prefix: &&str| {
+        let sharing = names.iter().filter(|name| name.starts_with(*prefix)).count();
+        (PREFIX_CELLS_MIN..=cells.saturating_sub(PREFIX_NOTE_CELLS)).contains(&width(prefix))
+            && sharing * 2 > names.len()
+    };
+    // In a name with dots, a hyphen is within a word, such as `eu-west-1`.
+    let separators: &[char] = if median.contains(['.', '/']) { &['.', '/'] } else { &SEPARATORS };
+    let prefixes = median.match_indices(separators).map(|(at, _)| &median[..=at]).filter(is_foldable);
+
+    let widths: Vec<(&str, u16)> = names.iter().map(|name| (*name, width(name))).chain([(median, widest)]).collect();
+    let cut_cells = |prefix: &&str| -> u32 {
+        let saved = width(prefix).saturating_sub(1);
+        let folded = widths.iter().map(|(name, whole)| if name.starts_with(*prefix) { whole - saved } else { *whole });
+        folded.map(|needed| u32::from(needed.saturating_sub(cells))).sum()
+    };
+    [""].into_iter().chain(prefixes).min_by_key(cut_cells).unwrap_or_default()
+}
+
+/// Shortens the names that are wider than `cells`, so that they can still be told apart.
+pub(crate) fn shorten_names(names: Vec<Cow<'_, str>>, cells: u16) -> Vec<Cow<'_, str>> {
+    if names.iter().all(|name| width(name) <= cells) {
+        return names;
+    }
+
+    let characters: Vec<Vec<char>> = names.iter().map(|name| name.chars().collect()).collect();
+    let mut texts = names.clone();
+    for (text, own) in texts.iter_mut().zip(&characters).filter(|(text, _)| width(text) > cells) {
+        *text = keep_characters(own, characters_by_importance(own, &characters), cells).into();
+    }
+
+    // In a very narrow column even the distinguishing characters do not fit.
+    for index in 0..texts.len() {
+        if (0..texts.len()).any(|other| texts[other] == texts[index] && names[other] != names[index])
+            && texts[index] != names[index]
+        {
+            let number = format!("#{}", index + 1);
+            texts[index] =
+                format!("{}{number}", truncate_end(&texts[index], cells.saturating_sub(width(&number)))).into();
+        }
+    }
+    texts
+}
+
+/// The indexes of a name's characters, the most important first. An index can occur several times.
+fn characters_by_importance(name: &[char], all: &[Vec<char>]) -> impl Iterator<Item = usize> {
+    let last = name.len() - 1;
+    let word_at = |index: usize| {
+        let start = name[..index].iter().rposition(|one| SEPARATORS.contains(one)).map_or(0, |at| at + 1);
+        let length = name[index..].iter().skip(1).take_while(|one| !SEPARATORS.contains(one)).count();
+        (start..=index).rev().chain(index + 1..=index + length)
+    };
+
+    // Where it first differs from each other name, the most similar one first.
+    let others = all.iter().filter(|other| *other != name);
+    let mut differences: Vec<usize> =
+        others.map(|other| name.iter().zip(other).take_while(|(own, its)| own == its).count().min(last)).collect();
+    differences.sort_unstable_by(|one, other| other.cmp(one));
+    differences.dedup();
+
+    // The first character stays, because a leading `…` means the folded prefix.
+    let first = usize::from(name[0] == '…').min(last);
+    let words = differences.clone().into_iter().chain([last, first]).flat_map(word_at);
+    (0..=first).chain(differences).chain(words).chain((0..=last).rev())
+}
+
+/// As many characters as fit, in this order of importance, with `…` for each gap.
+fn keep_characters(name: &[char], order: impl Iterator<Item = usize>, cells: u16) -> String {
+    let mut is_kept = vec![false; name.len()];
+    let mut used = 1;
+    for index in order {
+        if is_kept[index] {
+            continue;
+        }
+
+        // The character replaces its gap, shortens it, or divides it in two.
+        let has_gap_before = index > 0 && !is_kept[index - 1];
+        let has_gap_after = is_kept.get(index + 1) == Some(&false);
+        let needed =
+            used + name[index].width().unwrap_or(0) + usize::from(has_gap_before) + usize::from(has_gap_after) - 1;
+        if needed > usize::from(cells) {
+            break;
+        }
+        used = needed;
+        is_kept[index] = true;
+    }
+
+    let mut text = String::new();
+    for (index, character) in name.iter().enumerate() {
+        // A gap of one narrow character saves nothing.
+        let is_single_gap = index > 0 && is_kept[index - 1] && is_kept.get(index + 1) != Some(&false);
+        if is_kept[index] || (is_single_gap && character.width() == Some(1)) {
+            text.push(*character);
+        } else if index == 0 || is_kept[index - 1] {
+            text.push('…');
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    fn fit<'a>(names: &[&'a str], cells: u16) -> FittedNames<'a> {
+        let widest = names.iter().map(|name| width(name)).max().unwrap_or(0);
+        FittedNames::new(names, 0..names.len(), widest, cells)
+    }
+
+    const GROUPS: [&str; 5] = [
+        "com.example.prod.billing.customer-projector.blue",
+        "com.example.prod.billing.customer-projector.blue-canary",
+        "com.example.prod.billing.invoice-projector.blue",
+        "com.example.prod.shop.invoice-projector.blue",
+        "orders-app",
+    ];
+
+    #[test]
+    fn no_more_is_folded_than_the_width_needs() {
+        assert_eq!(fit(&GROUPS, 55), FittedNames { prefix: "", texts: GROUPS.map(Cow::from).to_vec() });
+        assert_eq!(fit(&GROUPS, 50).prefix, "com.example.");
+
+        let names = fit(&GROUPS, 40);
+        assert_eq!(names.texts[1], "…billing.customer-projector.blue-canary");
+        assert_eq!(names.texts[4], "orders-app");
+        assert_eq!(names.heading("NAME", 40), "NAME  (… is com.example.prod.)");
+    }
+
+    #[test]
+    fn a_shortened_name_keeps_the_words_that_distinguish_it() {
+        let names = fit(&GROUPS, 30);
+        assert_eq!(names.texts[1], "…customer…rojector.blue-canary");
+    }
+
+    #[test]
+    fn different_names_never_look_the_same() {
+        let numbered: Vec<String> =
+            (0..30).map(|n| format!("客户-a-very-long-name-{}-with-{}-an-end", n / 5, n % 5)).collect();
+        let similar: Vec<String> =
+            (0..12).map(|n| format!("{}x{}", "a".repeat(3 * n), "a".repeat(40 - 3 * n))).collect();
+        for names in [GROUPS.map(String::from).to_vec(), numbered, similar] {
+            let names: Vec<&str> = names.iter().map(String::as_str).collect();
+            for cells in 4..60 {
+                let texts = fit(&names, cells).texts;
+                assert!(texts.iter().all(|text| width(text) <= cells), "{cells}: {texts:?}");
+                assert_eq!(BTreeSet::from_iter(&texts).len(), names.len(), "{cells}: {texts:?}");
+            }
+        }
+    }
+}

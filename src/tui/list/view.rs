@@ -1,0 +1,532 @@
+//! Builds a list from columns and rows, and draws it with ratatui's `Table` and `Scrollbar`.
+
+use super::column::{Cell, Column, ColumnKind, GAP, column_widths};
+use super::{FittedNames, ListCursor, ListOrder, ListSpec, ListState, visible_rows};
+use crate::glyphs;
+use crate::numbers::{format_count, pluralize};
+use crate::pen::{Pen, split_to_width, styled, truncate_end, width};
+use crate::regions::Target;
+use crate::search::matches_filter;
+use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use crate::widgets::panel::Panel;
+use ratatui::layout::{Constraint, Flex, Margin, Rect};
+use ratatui::text::{Line, Span};
+use ratatui::widgets::{Row, Scrollbar, ScrollbarOrientation, ScrollbarState, StatefulWidget, Table, Widget};
+use std::borrow::Cow;
+use std::ops::Range;
+
+/// All rows of a shorter list decide the widths of its columns, so that nothing moves while it scrolls.
+const MEASURED_ROWS: usize = 128;
+/// The most rows for the whole name of the selected item.
+const NAME_ROWS_MAX: u16 = 5;
+
+/// Whether a list gets the keys, and shows its selection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ListFocus {
+    Focused,
+    /// Another pane gets the keys, and shows details of the selected item.
+    Parent,
+    Unfocused,
+}
+
+impl ListFocus {
+    pub(crate) fn focused_or(is_focused: bool, otherwise: ListFocus) -> ListFocus {
+        if is_focused { ListFocus::Focused } else { otherwise }
+    }
+}
+
+/// A list as it was drawn, for keys and the mouse.
+#[derive(Debug, Clone)]
+pub struct DrawnList {
+    pub(super) spec: &'static ListSpec,
+    pub is_focused: bool,
+    /// The area of its rows.
+    pub rows: Rect,
+    /// The index of the first visible row.
+    pub first: usize,
+    pub selected: usize,
+    pub total: usize,
+    /// The order that each sortable column starts with, from left to right.
+    pub(super) orders: Vec<ListOrder>,
+}
+
+impl DrawnList {
+    /// Draws the scrollbar of rows that a screen draws itself into their last column, and lets the mouse use it.
+    pub(crate) fn draw_scrollbar_for(
+        pen: &mut Pen<'_>,
+        spec: &'static ListSpec,
+        rows: Rect,
+        visible: &Range<usize>,
+        (selected, total): (usize, usize),
+    ) {
+        if visible.len() >= total || rows.is_empty() {
+            return;
+        }
+
+        let bar = Rect { x: rows.right() - 1, width: 1, ..rows };
+        let list =
+            DrawnList { spec, is_focused: false, rows, first: visible.start, selected, total, orders: Vec::new() };
+        draw_scrollbar(pen, bar, visible, total);
+        pen.record(bar, || Target::List(list));
+        pen.record(bar, || Target::Scrollbar);
+    }
+}
+
+/// A list of `T` with everything that its drawing needs.
+pub(crate) struct List<'a, T> {
+    columns: Vec<Column<'a, T>>,
+    rows: Vec<T>,
+    /// The index of `rows[0]`. It is not 0 if the rows are only a window of the list.
+    rows_from: usize,
+    total: usize,
+    selected: usize,
+    cursor: Option<&'a ListCursor>,
+    /// The first visible row, before it is moved to show the selection.
+    first: usize,
+    spec: Option<&'static ListSpec>,
+    focus: ListFocus,
+    panel: Option<Panel<'a>>,
+    empty_text: (Cow<'a, str>, ColorRole),
+    /// Blank rows above the headings, in which the caller draws.
+    top_margin: u16,
+    is_name_shown_elsewhere: bool,
+}
+
+/// The cells of the rows around the selection, and the widths that follow from them.
+struct MeasuredRows<'a> {
+    /// The index of the first of them in the list.
+    from: usize,
+    /// For each column, its cell in each of these rows.
+    cells: Vec<Vec<Cell<'a>>>,
+    /// For each column, its widest symbol and its widest text.
+    contents: Vec<(u16, u16)>,
+    widths: Vec<u16>,
+}
+
+impl<'a, T> List<'a, T> {
+    /// A list without a selection. It shows its first rows, and counts the others.
+    pub(crate) fn new(columns: Vec<Column<'a, T>>, rows: impl IntoIterator<Item = T>) -> List<'a, T> {
+        let rows = Vec::from_iter(rows);
+        List {
+            columns,
+            rows_from: 0,
+            total: rows.len(),
+            rows,
+            selected: 0,
+            cursor: None,
+            first: 0,
+            spec: None,
+            focus: ListFocus::Unfocused,
+            panel: None,
+            empty_text: (Cow::default(), ColorRole::Dim),
+            top_margin: 0,
+            is_name_shown_elsewhere: false,
+        }
+    }
+
+    /// Filters and sorts the rows as the user has chosen, and finds the selected one by its key.
+    #[must_use]
+    pub(crate) fn arranged<K: Ord>(mut self, state: &'a ListState<K>, key: impl Fn(&T) -> K) -> List<'a, T> {
+        if !state.filter.trim().is_empty() {
+            let searched = || self.columns.iter().filter(|column| column.kind != ColumnKind::Number);
+            self.rows.retain(|row| {
+                let cells: Vec<Cell<'_>> = searched().map(|column| (column.cell)(row)).collect();
+                matches_filter(&state.filter, &Vec::from_iter(cells.iter().map(|cell| &*cell.text)))
+            });
+        }
+
+        if let Some(ranks) = state.frozen_ranks() {
+            self.rows.sort_by_cached_key(|row| ranks.get(&key(row)).copied().unwrap_or(usize::MAX));
+        } else if let Some(order) = &state.order {
+            self.sort(order);
+        }
+
+        self.total = self.rows.len();
+        let found = state.selected.as_ref().and_then(|selected| self.rows.iter().position(|row| key(row) == *selected));
+        let selected = found.unwrap_or(state.index);
+        List { first: state.first_keeping_row_of(selected), ..self.with_cursor(state, selected) }
+    }
+
+    fn sort(&mut self, order: &ListOrder) {
+        let Some(column) = self.columns.iter().find(|column| column.heading == order.heading) else { return };
+        let sort_key = |row: &T| {
+            let cell = (column.cell)(row);
+            (cell.rank, natural_sort_key(&cell.text))
+        };
+
+        // Equal rows keep their order in both directions.
+        if order.is_descending {
+            self.rows.sort_by_cached_key(|row| std::cmp::Reverse(sort_key(row)));
+        } else {
+            self.rows.sort_by_cached_key(sort_key);
+        }
+    }
+
+    /// Declares that the rows start at index `from` of a list of `total`, which their owner has filtered and sorted.
+    #[must_use]
+    pub(crate) fn window(self, from: usize, total: usize) -> List<'a, T> {
+        List { rows_from: from, total, ..self }
+    }
+
+    /// Lets it scroll, with the row at an index selected.
+    #[must_use]
+    pub(crate) fn with_cursor(self, cursor: &'a ListCursor, selected: usize) -> List<'a, T> {
+        List { cursor: Some(cursor), first: cursor.first, ..self.with_selection(selected) }
+    }
+
+    #[must_use]
+    pub(crate) fn with_selection(self, selected: usize) -> List<'a, T> {
+        List { selected: selected.min(self.total.saturating_sub(1)), ..self }
+    }
+
+    /// Lets keys and the mouse act on it.
+    #[must_use]
+    pub(crate) fn interactive(self, spec: &'static ListSpec, focus: ListFocus) -> List<'a, T> {
+        List { spec: Some(spec), focus, ..self }
+    }
+
+    /// Gives it a title row, which also shows its filter and the position.
+    #[must_use]
+    pub(crate) fn titled(self, panel: Panel<'a>) -> List<'a, T> {
+        List { panel: Some(panel), ..self }
+    }
+
+    /// The text in place of the rows if there are none, and no filter is the reason.
+    #[must_use]
+    pub(crate) fn if_empty(self, text: impl Into<Cow<'a, str>>, role: ColorRole) -> List<'a, T> {
+        List { empty_text: (text.into(), role), ..self }
+    }
+
+    #[must_use]
+    pub(crate) fn with_top_margin(self, top_margin: u16) -> List<'a, T> {
+        List { top_margin, ..self }
+    }
+
+    /// Saves the row for the selected item's whole name, if the screen shows it anyway.
+    #[must_use]
+    pub(crate) fn name_shown_elsewhere(self, is_name_shown_elsewhere: bool) -> List<'a, T> {
+        List { is_name_shown_elsewhere, ..self }
+    }
+
+    /// The keys of all listed items, in their order.
+    pub(crate) fn keys<K>(&self, key: impl FnMut(&T) -> K) -> Vec<K> {
+        self.rows.iter().map(key).collect()
+    }
+
+    pub(crate) fn selected_row(&self) -> Option<&T> {
+        self.rows.get(self.selected.checked_sub(self.rows_from)?)
+    }
+
+    /// The height in which all rows are visible.
+    pub(crate) fn full_height(&self) -> u16 {
+        let headings = u16::from(self.total > 0 && self.has_headings()) + self.top_margin;
+        u16::try_from(self.total.max(1)).unwrap_or(u16::MAX).saturating_add(u16::from(self.panel.is_some()) + headings)
+    }
+
+    fn has_headings(&self) -> bool {
+        self.columns.iter().any(|column| !column.heading.is_empty())
+    }
+
+    fn order_of(&self, column: &Column<'a, T>) -> Option<&'a ListOrder> {
+        self.cursor?.order.as_ref().filter(|order| column.is_sortable && order.heading == column.heading)
+    }
+
+    fn heading(&self, column: &Column<'a, T>) -> String {
+        match self.order_of(column) {
+            Some(order) => format!("{} {}", column.heading, if order.is_descending { "↓" } else { "↑" }),
+            None => column.heading.to_string(),
+        }
+    }
+
+    fn measure(&self, area: Rect) -> MeasuredRows<'a> {
+        // Three pages around the selection have every row that can be visible.
+        let page = usize::from(area.height.max(1));
+        let start = (self.selected.saturating_sub(self.rows_from) / page).saturating_sub(1) * page;
+        let range = match self.rows.len() {
+            all @ ..=MEASURED_ROWS => 0..all,
+            all => start.min(all)..(start + 3 * page).min(all),
+        };
+
+        let mut measured = MeasuredRows {
+            from: self.rows_from + range.start,
+            cells: Vec::new(),
+            contents: Vec::new(),
+            widths: Vec::new(),
+        };
+        let mut demands = Vec::new();
+        for column in &self.columns {
+            let cells: Vec<Cell<'a>> = self.rows[range.clone()].iter().map(&column.cell).collect();
+            let glyph = cells.iter().map(Cell::glyph_width).max().unwrap_or(0);
+            let known = self.cursor.filter(|_| column.kind == ColumnKind::Name).map_or(0, |cursor| cursor.widest_name);
+            let text = cells.iter().map(|cell| width(&cell.text)).fold(known, u16::max);
+
+            // The heading that shows the order stays.
+            let priority = if self.order_of(column).is_some() { 0 } else { column.priority };
+            demands.push(column.demand(glyph.saturating_add(text), width(&self.heading(column)), priority));
+            measured.cells.push(cells);
+            measured.contents.push((glyph, text));
+        }
+
+        measured.widths = column_widths(&demands, area.width);
+        measured
+    }
+
+    /// The index of the column that identifies the items, if it is too narrow for some of them.
+    fn shortened_name_column(&self, measured: &MeasuredRows<'_>) -> Option<usize> {
+        let index = self.columns.iter().position(|column| column.kind == ColumnKind::Name)?;
+        let (glyph, text) = measured.contents[index];
+        (glyph.saturating_add(text) > measured.widths[index]).then_some(index)
+    }
+
+    /// Draws it. The first column of `area` is for the mark of the selection, and the last for the scrollbar. Returns the area of
+    /// each column's heading, which has no width if the column is left out.
+    pub(crate) fn draw(mut self, pen: &mut Pen<'_>, area: Rect) -> Vec<Rect> {
+        let mut headings = vec![Rect::ZERO; self.columns.len()];
+        if area.is_empty() {
+            return headings;
+        }
+
+        let panel = self.panel.take();
+        let mut rows = below(area.inner(Margin::new(1, 0)), panel.is_some().into());
+        let measured = self.measure(rows);
+        let has_heading = self.total > 0 && self.has_headings() && rows.height > 1 + self.top_margin;
+        if has_heading {
+            rows = below(rows, 1 + self.top_margin);
+        }
+
+        // The whole name has as many rows as the longest one needs, so that the list does not move with the selection.
+        let name_column = self.shortened_name_column(&measured);
+        let name_column = name_column.filter(|_| self.focus != ListFocus::Unfocused && !self.is_name_shown_elsewhere);
+        let name_rows = name_column.map_or(0, |index| measured.contents[index].1.div_ceil(rows.width.max(1)));
+        rows.height -= name_rows.min(NAME_ROWS_MAX).min(rows.height.saturating_sub(1));
+        // Without a title or a heading, the count of the rows needs a row too.
+        let has_count_row = panel.is_none() && !has_heading && rows.height > 1 && self.total > rows.height.into();
+        rows.height -= u16::from(has_count_row);
+        let visible = visible_rows(self.first, self.selected, rows.height.into(), self.total);
+
+        let status = self.status(&visible);
+        let hidden_columns = measured.widths.iter().filter(|cells| **cells == 0).count();
+        self.record(pen, area, rows, &visible);
+        if let Some(panel) = panel {
+            let filter = self.cursor.map_or("", |cursor| cursor.filter.trim());
+            let filter = if filter.is_empty() { String::new() } else { format!("/{}   ", truncate_end(filter, 24)) };
+            let columns = if hidden_columns > 0 && self.total > 0 {
+                format!("+{}   ", pluralize(hidden_columns as u64, "column"))
+            } else {
+                String::new()
+            };
+            let status = vec![
+                styled(filter, pen.theme.fg(ColorRole::Focus)),
+                styled(format!("{columns}{status}"), pen.theme.fg(ColorRole::Dim)),
+            ];
+            panel.with_status(status).focused(self.focus == ListFocus::Focused).draw(pen, area);
+        }
+        if self.total == 0 {
+            self.draw_empty_text(pen, rows);
+            return headings;
+        }
+
+        let mut x = rows.x;
+        for (heading, cells) in headings.iter_mut().zip(&measured.widths).filter(|(_, cells)| **cells > 0) {
+            *heading = Rect { x, y: rows.y.saturating_sub(1), width: *cells, height: has_heading.into() };
+            x += cells + GAP;
+        }
+        self.draw_rows(pen, &measured, &headings, rows, &visible);
+        if self.cursor.is_some() {
+            draw_scrollbar(pen, Rect { x: rows.right(), width: 1, ..rows }, &visible, self.total);
+        }
+        if rows.y - u16::from(has_heading) == area.y && visible.len() < self.total {
+            let y = if has_count_row { area.bottom() - 1 } else { area.y };
+            pen.draw_text_right(rows.x, rows.right(), y, &format!("  {status}"), pen.theme.fg(ColorRole::Dim));
+        }
+
+        let selected_name =
+            name_column.and_then(|index| measured.cells[index].get(self.selected.checked_sub(measured.from)?));
+        let lines = selected_name.map(|cell| split_to_width(&cell.text, rows.width)).unwrap_or_default();
+        for (line, y) in lines.into_iter().zip(rows.bottom()..area.bottom()) {
+            pen.draw_text(rows.x, y, rows.width, line, pen.theme.bold(ColorRole::Text));
+        }
+        headings
+    }
+
+    /// The position of the selection, or else the number of rows that are left out.
+    fn status(&self, visible: &Range<usize>) -> String {
+        match self.total - visible.len() {
+            _ if self.cursor.is_some() && self.total > 0 => format_position(self.selected, self.total),
+            0 => String::new(),
+            hidden => format!("{} more", format_count(hidden as u64)),
+        }
+    }
+
+    fn draw_empty_text(&self, pen: &mut Pen<'_>, area: Rect) {
+        let (text, role) = match self.cursor {
+            Some(cursor) if !cursor.filter.trim().is_empty() => ("Nothing matches: Esc shows all.", ColorRole::Dim),
+            _ => (&*self.empty_text.0, self.empty_text.1),
+        };
+        pen.draw_paragraph(area, area.y, text, pen.theme.fg(role));
+    }
+
+    /// Records the list and its rows for keys and the mouse.
+    fn record(&self, pen: &mut Pen<'_>, area: Rect, rows: Rect, visible: &Range<usize>) {
+        let Some(spec) = self.spec.filter(|_| pen.is_recording()) else { return };
+        let drawn = DrawnList {
+            spec,
+            is_focused: self.focus == ListFocus::Focused,
+            rows,
+            first: visible.start,
+            selected: self.selected,
+            total: self.total,
+            orders: self.columns.iter().filter(|column| column.is_sortable).map(first_order).collect(),
+        };
+        pen.record(area, || Target::List(drawn));
+
+        for (index, y) in visible.clone().zip(rows.y..) {
+            pen.record(Rect { x: area.x, y, width: area.width - 1, height: 1 }, || Target::Row(index));
+        }
+        if self.cursor.is_some() && visible.len() < self.total {
+            pen.record(Rect { x: rows.right(), width: 1, ..rows }, || Target::Scrollbar);
+        }
+    }
+
+    /// Draws the headings, the selection and the visible rows.
+    fn draw_rows(
+        &self,
+        pen: &mut Pen<'_>,
+        measured: &MeasuredRows<'a>,
+        headings: &[Rect],
+        area: Rect,
+        visible: &Range<usize>,
+    ) {
+        let theme = pen.theme;
+        let row_y = |index: usize| area.y + (index - visible.start) as u16;
+        let is_selected = |index: usize| index == self.selected && self.focus != ListFocus::Unfocused;
+        if visible.contains(&self.selected) && is_selected(self.selected) {
+            let is_focused = self.focus == ListFocus::Focused;
+            let background = if is_focused { ThemeBackgroundRole::Selection } else { ThemeBackgroundRole::Raised };
+            pen.draw_selection(area, area.x - 1, row_y(self.selected), background);
+        }
+
+        // A window that has just moved has its rows in the next view.
+        let measured_end = measured.from + measured.cells.first().map_or(0, Vec::len);
+        let known = visible.start.max(measured.from)..visible.end.min(measured_end);
+        let in_measured = if known.is_empty() { 0..0 } else { known.start - measured.from..known.end - measured.from };
+
+        let shown = || self.columns.iter().enumerate().filter(|(index, _)| headings[*index].width > 0);
+        let mut lines: Vec<Vec<Line<'_>>> = vec![Vec::new(); known.len()];
+        for (index, column) in shown() {
+            let cells = &measured.cells[index];
+            let (glyph_width, widest) = measured.contents[index];
+            let text_width = headings[index].width.saturating_sub(glyph_width);
+            let mut heading = self.heading(column);
+            let texts = if column.kind == ColumnKind::Name {
+                let names: Vec<&str> = cells.iter().map(|cell| &*cell.text).collect();
+                // Without a heading nothing would explain a folded prefix.
+                let widest = if headings[index].height > 0 { widest } else { 0 };
+                let fitted = FittedNames::new(&names, in_measured.clone(), widest, text_width);
+                heading = fitted.heading(&heading, headings[index].width);
+                fitted.texts
+            } else {
+                let cells = cells[in_measured.clone()].iter();
+                cells
+                    .map(|cell| truncate_end(&cell.text, headings[index].width.saturating_sub(cell.glyph_width())))
+                    .collect()
+            };
+            draw_heading(pen, column, &heading, headings[index], self.order_of(column).is_some());
+
+            for (at, (line, text)) in lines.iter_mut().zip(texts).enumerate() {
+                let is_strong = column.kind == ColumnKind::Name && is_selected(known.start + at);
+                line.push(cell_line(theme, &cells[in_measured.start + at], text, column.kind, is_strong));
+            }
+        }
+        if known.is_empty() {
+            return;
+        }
+
+        let constraints = shown().map(|(index, _)| Constraint::Length(headings[index].width));
+        let table = Table::new(lines.into_iter().map(Row::new), constraints).column_spacing(GAP).flex(Flex::Start);
+        let table_area = below(area, row_y(known.start) - area.y).intersection(pen.buffer.area);
+        Widget::render(table, table_area, pen.buffer);
+
+        for (index, draw) in shown().filter_map(|(index, column)| Some((index, column.draw.as_ref()?))) {
+            for row in known.clone() {
+                draw(pen, &self.rows[row - self.rows_from], Rect { y: row_y(row), height: 1, ..headings[index] });
+            }
+        }
+    }
+}
+
+/// A text split before the number that it ends with, so that `orders-2` comes before `orders-10`.
+fn natural_sort_key(text: &str) -> (String, Option<u64>) {
+    let stem = text.trim_end_matches(|last: char| last.is_ascii_digit());
+    match text[stem.len()..].parse() {
+        Ok(number) => (stem.to_owned(), Some(number)),
+        Err(_) => (text.to_owned(), None),
+    }
+}
+
+/// An area without its first rows.
+fn below(area: Rect, rows: u16) -> Rect {
+    Rect { y: area.y + rows.min(area.height), height: area.height.saturating_sub(rows), ..area }
+}
+
+/// The order of the first click on a heading.
+fn first_order<T>(column: &Column<'_, T>) -> ListOrder {
+    ListOrder { heading: column.heading.to_string(), is_descending: column.kind == ColumnKind::Number }
+}
+
+fn draw_heading<T>(pen: &mut Pen<'_>, column: &Column<'_, T>, text: &str, area: Rect, is_sorted: bool) {
+    if area.is_empty() {
+        return;
+    }
+
+    let style = pen.theme.fg(if is_sorted { ColorRole::Dim } else { ColorRole::Faint });
+    if column.kind == ColumnKind::Number {
+        pen.draw_text_right(area.x, area.right(), area.y, text, style);
+    } else {
+        pen.draw_text(area.x, area.y, area.width, text, style);
+    }
+    if column.is_sortable {
+        pen.record(area, || Target::Heading(first_order(column)));
+    }
+}
+
+fn cell_line<'t>(theme: &Theme, cell: &Cell<'_>, text: Cow<'t, str>, kind: ColumnKind, is_strong: bool) -> Line<'t> {
+    let glyph = cell.glyph.iter().map(|(glyph, role)| Span::styled(format!("{glyph} "), theme.bold(*role)));
+    let style = if cell.is_bold || is_strong { theme.bold(cell.role) } else { theme.fg(cell.role) };
+    let mut line = Line::from_iter(glyph);
+    if cell.highlights.is_empty() || text != cell.text {
+        line.push_span(Span::styled(text, style));
+    } else {
+        let style_at = |index| if cell.highlights.contains(&index) { theme.bold(ColorRole::Focus) } else { style };
+        line.extend(
+            (0..).zip(text.chars()).map(|(index, character)| Span::styled(character.to_string(), style_at(index))),
+        );
+    }
+    if kind == ColumnKind::Number { line.right_aligned() } else { line }
+}
+
+/// `6 of 240`, for the item at an index.
+pub(crate) fn format_position(index: usize, total: usize) -> String {
+    let whole = |number: usize| crate::numbers::format_offset(number as i64);
+    format!("{} of {}", whole(index + 1), whole(total))
+}
+
+/// Draws a scrollbar into a column of cells, unless all rows are visible.
+pub(crate) fn draw_scrollbar(pen: &mut Pen<'_>, area: Rect, visible: &Range<usize>, total: usize) {
+    let area = area.intersection(pen.buffer.area);
+    if visible.len() >= total || area.is_empty() {
+        return;
+    }
+
+    // ratatui counts the positions of the first row.
+    let positions = total - visible.len() + 1;
+    let mut state = ScrollbarState::new(positions).position(visible.start).viewport_content_length(visible.len());
+    Scrollbar::new(ScrollbarOrientation::VerticalRight)
+        .begin_symbol(None)
+        .end_symbol(None)
+        .thumb_symbol(glyphs::BAR)
+        .thumb_style(pen.theme.fg(ColorRole::Dim))
+        .track_symbol(Some("│"))
+        .track_style(pen.theme.fg(ColorRole::Line))
+        .render(area, pen.buffer, &mut state);
+}

@@ -1,0 +1,97 @@
+//! The forms for a fault of one broker: a slow disk, a damaged batch, a skewed clock.
+
+use crate::msg::{Cmd, DialogResponse};
+use crate::overlays::form::{Field, Form, FormContent, Validation};
+use kafkarium_command::parse_line;
+use kafkarium_command::values::{SkewMillis, parse_duration};
+use kafkarium_view::BrokerId;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BrokerFault {
+    SlowDisk,
+    Corruption,
+    ClockSkew,
+}
+
+#[derive(Debug)]
+struct BrokerFaultForm {
+    fault: BrokerFault,
+    broker: BrokerId,
+}
+
+pub(crate) fn broker_fault_form(fault: BrokerFault, broker: BrokerId) -> Form {
+    let fields = match fault {
+        BrokerFault::SlowDisk => {
+            vec![Field::text("each write", "200ms", "The extra time of each write: 200ms, 2s. 0s: none.")]
+        }
+        BrokerFault::Corruption => vec![
+            Field::text("partition", "", "The partition: orders-0.").with_placeholder("the largest one"),
+            Field::text("offset", "", "The batch that holds this offset.").with_placeholder("the last one"),
+        ],
+        BrokerFault::ClockSkew => {
+            vec![Field::text("ahead by", "+5s", "How far its clock is ahead (+5s) or behind (-500ms). +0s: correct.")]
+        }
+    };
+    Form::new(BrokerFaultForm { fault, broker }, fields)
+}
+
+impl FormContent for BrokerFaultForm {
+    fn title(&self, _: &Form) -> String {
+        match self.fault {
+            BrokerFault::SlowDisk => format!("Slow disk of broker {}", self.broker),
+            BrokerFault::Corruption => format!("Flip a byte on the disk of broker {}", self.broker),
+            BrokerFault::ClockSkew => format!("Clock of broker {}", self.broker),
+        }
+    }
+
+    fn verb(&self, _: &Form) -> &'static str {
+        "apply"
+    }
+
+    fn validate(&self, form: &Form, label: &str) -> Validation {
+        match (label, form.value(label)) {
+            ("each write", "") => Validation::Invalid("how long?".to_owned()),
+            ("each write", time) => match parse_duration(time) {
+                Ok(_) => Validation::Valid,
+                Err(message) => Validation::from_parse_error(&message),
+            },
+            ("ahead by", skew) => match skew.parse::<SkewMillis>().map(|skew| skew.millis) {
+                Ok(0) => Validation::Info("right again".to_owned()),
+                Ok(..0) => Validation::Info("behind".to_owned()),
+                Ok(_) => Validation::Info("ahead".to_owned()),
+                Err(message) => Validation::from_parse_error(&message),
+            },
+            (_, "") => Validation::Valid,
+            ("offset", _) if form.value("partition").is_empty() => {
+                Validation::Invalid("of which partition?".to_owned())
+            }
+            _ => match parse_line(&self.command_lines(form).concat()) {
+                Ok(_) => Validation::Valid,
+                Err(error) => Validation::from_parse_error(error.to_string().lines().next().unwrap_or_default()),
+            },
+        }
+    }
+
+    fn command_lines(&self, form: &Form) -> Vec<String> {
+        let id = self.broker;
+        let option = |label: &str| match form.value(label) {
+            "" => String::new(),
+            value => format!(" --{label} {value}"),
+        };
+
+        vec![match self.fault {
+            BrokerFault::SlowDisk if parse_duration(form.value("each write")).is_ok_and(|time| time.is_zero()) => {
+                format!("disk heal {id}")
+            }
+            BrokerFault::SlowDisk => format!("disk slow {id} {}", form.value("each write")),
+            BrokerFault::Corruption => format!("disk corrupt {id}{}{}", option("partition"), option("offset")),
+            BrokerFault::ClockSkew => format!("clock skew {id} {}", form.value("ahead by")),
+        }]
+    }
+
+    fn submit(&self, form: &Form) -> DialogResponse {
+        // The form has shown the effect, so there is no second question about damage that cannot be undone.
+        let to_cmd = if self.fault == BrokerFault::Corruption { Cmd::Submit } else { Cmd::Run };
+        DialogResponse { close: true, cmds: self.command_lines(form).into_iter().map(to_cmd).collect() }
+    }
+}
