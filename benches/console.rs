@@ -118,7 +118,7 @@ fn frame_of_two_thousand_messages(bencher: Bencher<'_, '_>) {
         value: Some(format!("{{\"id\":{offset},\"total\":{offset}.40,\"items\":[{{\"sku\":\"KB-{offset}\"}}]}}")),
         ..DisplayRecord::default()
     };
-    let mut messages = RecordsScreen::new("orders");
+    let mut messages = RecordsScreen::newest_of("orders");
     messages.add_batch(TailUpdate { records: (0..MAX_RECORDS as i64).map(record).collect(), ..TailUpdate::default() });
     messages.select(MAX_RECORDS / 2);
     model.records = Some(messages);

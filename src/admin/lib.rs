@@ -8,6 +8,7 @@
 #![forbid(unsafe_code)]
 
 pub mod acls;
+mod brokers;
 mod configs;
 pub mod current_metadata;
 pub mod groups;
@@ -35,8 +36,8 @@ use kafkarium_base::format::format_counted_noun;
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, DestinationBroker};
 use kafkarium_command::{
-    Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, ScramUserCommand, TopicCommand,
-    UserLoginFaultCommand,
+    BrokerCommand, Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, ScramUserCommand,
+    TopicCommand, UserLoginFaultCommand,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -128,6 +129,9 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         }
         Command::Elect(ElectCommand::Unclean { partitions }) => {
             with_retries(transport, |transport| partitions::elect_leaders(partitions, partitions::UNCLEAN, transport))
+        }
+        Command::Broker(BrokerCommand::Describe { id }) => {
+            with_retries(transport, |transport| brokers::describe(*id, transport))
         }
         Command::Quorum(QuorumCommand::Describe) => with_retries(transport, quorum::describe),
         Command::Group(command) => return Some(groups::run(command, transport)),

@@ -16,7 +16,7 @@ use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::reassignment::{self, ReassignmentOutcome, ReassignmentStateMachine};
 use kafkarium_client::DestinationBroker;
 use kafkarium_client::metadata::ClientMetadataCache;
-use kafkarium_command::{Command, GroupCommand, Reply};
+use kafkarium_command::{Command, Reply};
 use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
 use kafkarium_net::config::ConnectionConfig;
@@ -24,7 +24,6 @@ use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_workload::commands::format_auto_created;
-use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -270,12 +269,6 @@ impl ConnectionArgs {
             Some(started) => started,
             None => (kafkarium_admin::run(command, &mut transport).expect("a command for any cluster"), None),
         };
-        // Programs read the columns of the plain table.
-        let is_group_table = *command == Command::Group(GroupCommand::List)
-            && format == OutputFormat::Text
-            && std::io::stdout().is_terminal();
-        let reply =
-            if is_group_table { kafkarium_admin::groups::with_members_and_lag(reply, &mut transport) } else { reply };
         let failure = match reply {
             Reply::Done { .. } => output::print_reply(reply, format).map(|()| None)?,
             Reply::Failed { reason, exit_code, .. } => {

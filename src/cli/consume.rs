@@ -12,13 +12,13 @@ use super::name_hints::UsedName;
 use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
-use super::records::{PrintedRecordField, record_to_json, record_to_text};
+use super::records::{PrintedRecordField, record_to_text};
 use super::schema_files::SchemaFileArgs;
 use super::schemas::RegistryUrlArgs;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
 use kafkarium_admin::permissions::RequiredAcl;
-use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
+use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
 use kafkarium_client::member::GroupMemberClientEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::values::{ConsumeStartPosition, unescape};
@@ -26,9 +26,11 @@ use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, Gr
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::{TopicSchemaFile, TopicSchemas};
+use kafkarium_tasks::record_to_json;
 use kafkarium_tasks::to_decoded_record;
 use kafkarium_text::escape;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
+use kafkarium_workload::to_start_offset;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
@@ -62,23 +64,12 @@ pub(crate) struct ConsumeArgs {
     output: OutputFormat,
 }
 
-/// The start position of a consumer.
-pub(crate) fn to_start_offset(from: ConsumeStartPosition) -> StartOffset {
-    match from {
-        ConsumeStartPosition::Earliest => StartOffset::Earliest,
-        ConsumeStartPosition::Latest => StartOffset::Latest,
-        ConsumeStartPosition::Offset(offset) => StartOffset::Offset(offset),
-        ConsumeStartPosition::Last(records) => StartOffset::LastRecords(records),
-        ConsumeStartPosition::Timestamp(at_ms) => StartOffset::Timestamp(at_ms),
-        ConsumeStartPosition::Ago(ago) => {
-            StartOffset::Timestamp(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0))
-        }
-    }
-}
-
 impl ConsumeArgs {
     /// Reads records until the end, the limit, or an interrupt.
     pub(crate) fn run(&self) -> CliResult {
+        let filter = self.wanted.parse_filter(wall_ms()).unwrap_or_default();
+        output::print_assumed_zone(self.wanted.from.time().into_iter().chain(filter.times()));
+
         let ConsumeOptions { topic, membership, .. } = &self.wanted;
         let explained = |failure| {
             self.cluster.explain_missing_acl(failure, RequiredAcl::topic_read(topic), membership.group.as_deref())
@@ -115,7 +106,7 @@ impl ConsumeArgs {
 
     async fn connect_and_consume(&self, files: Vec<TopicSchemaFile>) -> CliResult {
         let options = ConsumerOptions {
-            start: to_start_offset(self.wanted.from),
+            start: to_start_offset(self.wanted.from, wall_ms()),
             partitions: self.wanted.partition.clone(),
             read_committed: self.wanted.read_committed,
             rack: self.wanted.rack.clone(),

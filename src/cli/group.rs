@@ -12,10 +12,11 @@ use super::offsets_file;
 use super::output::{self, OutputFormat};
 use super::remote_args::AdminCommandArgs;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand, value_parser};
-use kafkarium_admin::groups::offsets;
+use kafkarium_admin::groups::{self, offsets};
 use kafkarium_command::GroupCommand;
 use kafkarium_command::values::ResetPosition;
 use serde_json::json;
+use std::io::IsTerminal;
 use std::path::PathBuf;
 
 /// Arguments of `group`.
@@ -26,6 +27,8 @@ pub(crate) type GroupArgs = AdminCommandArgs<GroupSubcommand>;
 pub(crate) enum GroupSubcommand {
     /// One of the command language.
     Language(GroupCommand),
+    /// `list`, with the members and the lag also in a pipe if `shows_lag`.
+    List { shows_lag: bool },
     /// `reset GROUP --from-file FILE`.
     ResetFromFile { name: String, file: PathBuf, execute: bool },
     /// `reset GROUP --all-topics --to PLACE`.
@@ -38,6 +41,7 @@ pub(crate) enum GroupSubcommand {
 const FILE: &str = "from_file";
 const ALL_TOPICS: &str = "all_topics";
 const EXACT_CELLS: &str = "exact_cells";
+const LAG: &str = "lag";
 
 impl Subcommand for GroupSubcommand {
     fn augment_subcommands(command: Command) -> Command {
@@ -64,7 +68,12 @@ impl Subcommand for GroupSubcommand {
             .arg(Arg::new(EXACT_CELLS).long("exact-cells").action(ArgAction::SetTrue).help(EXACT_CELLS_HELP));
         let topic = |topic: Arg| topic.required(false).required_unless_present_any([FILE, ALL_TOPICS]);
         let to = |to: Arg| to.required(false).required_unless_present(FILE);
+        let lag = Arg::new(LAG)
+            .long("lag")
+            .action(ArgAction::SetTrue)
+            .help("Add the columns MEMBERS and LAG also in a pipe; a terminal and JSON always have them");
         GroupCommand::augment_subcommands(command)
+            .mut_subcommand("list", |list| list.arg(lag))
             .mut_subcommand("reset", |reset| reset.mut_arg("topic", topic).mut_arg("to", to).args([file, all, dry_run]))
             .subcommand(export)
     }
@@ -82,6 +91,7 @@ impl FromArgMatches for GroupSubcommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<GroupSubcommand, clap::Error> {
         let name = |matches: &ArgMatches| matches.get_one::<String>("name").cloned().unwrap_or_default();
         match matches.subcommand() {
+            Some(("list", list)) => Ok(GroupSubcommand::List { shows_lag: list.get_flag(LAG) }),
             Some(("export", export)) => {
                 Ok(GroupSubcommand::Export { name: name(export), exact_cells: export.get_flag(EXACT_CELLS) })
             }
@@ -118,6 +128,14 @@ impl GroupArgs {
             GroupSubcommand::Language(verb) => {
                 let command = kafkarium_command::Command::Group(verb.clone());
                 return self.cluster.execute_command(&command, self.output);
+            }
+            GroupSubcommand::List { shows_lag } => {
+                let mut transport = self.cluster.connect()?;
+                let list = groups::run(&GroupCommand::List, &mut transport);
+
+                // Programs read the columns of the plain table.
+                let is_plain = !shows_lag && self.output == OutputFormat::Text && !std::io::stdout().is_terminal();
+                if is_plain { list } else { groups::with_members_and_lag(list, &mut transport) }
             }
             GroupSubcommand::ResetFromFile { name, file, execute } => {
                 let requested = offsets_file::read(file, name)?;

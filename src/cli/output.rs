@@ -58,6 +58,13 @@ pub(crate) fn print_notice(message: &str) {
     let _ = escape::sanitized_stderr().write_all(format!("{message}\n").as_bytes());
 }
 
+/// Names the zone of each time that was given without one.
+pub(crate) fn print_assumed_zone(times: impl IntoIterator<Item = kafkarium_command::time::TimeArg>) {
+    for notice in times.into_iter().filter_map(|time| time.assumed_zone_notice(kafkarium_net::wall_ms())) {
+        print_notice(&notice);
+    }
+}
+
 /// Replaces the progress line if standard error is a terminal, and prints it as a message otherwise.
 pub(crate) fn print_progress(line: &str) {
     if !io::stderr().is_terminal() {

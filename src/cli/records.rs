@@ -14,11 +14,10 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::values::parse_timestamp;
 use kafkarium_protocol::batch;
-use kafkarium_schemas::{KeyOrValue, SchemaSerializer, TopicSchemas, wire};
+use kafkarium_schemas::{KeyOrValue, SchemaSerializer};
 use kafkarium_text::{OrderedJsonFields, decode_hex};
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use serde_json::{Value, json};
 use std::time::Duration;
 
 /// How input is read.
@@ -292,49 +291,12 @@ pub(crate) fn record_to_text(record: &ConsumerRecord, parts: &[PrintedRecordFiel
     line
 }
 
-/// A record as a JSON object. With `schemas` key and value are decoded; bytes that do not fit stay, with the reason
-/// beside them.
-pub(crate) fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> Value {
-    let mut object = json!({
-        "topic": record.partition.topic, "partition": record.partition.partition, "offset": record.record.offset,
-        "timestamp": record.record.timestamp, "leader_epoch": record.leader_epoch,
-    });
-    for (part, bytes) in [(KeyOrValue::Key, &record.record.key), (KeyOrValue::Value, &record.record.value)] {
-        let name = part.name();
-        let bytes = bytes.as_deref();
-        let id_header = wire::id_header(&record.record.headers, part);
-        let text = match schemas
-            .zip(bytes)
-            .and_then(|(schemas, bytes)| schemas.decode(&record.partition.topic, part, bytes, id_header))
-        {
-            Some(Ok(text)) => Some(json!(text)),
-            Some(Err(reason)) => {
-                object[format!("{name}_error")] = json!(reason);
-                None
-            }
-            None => bytes.map(std::str::from_utf8).transpose().ok().map(|text| json!(text)),
-        };
-        match text {
-            Some(text) => object[name] = text,
-            None => object[format!("{name}_hex")] = json!(hex::encode(bytes.unwrap_or_default())),
-        }
-    }
-    if !record.record.headers.is_empty() {
-        let pair = |(name, value): &(String, Option<Bytes>)| match value.as_deref().map(std::str::from_utf8) {
-            None => json!([name, null]),
-            Some(Ok(text)) => json!([name, text]),
-            Some(Err(_)) => json!([name, {"hex": hex::encode(value.as_deref().unwrap_or_default())}]),
-        };
-        object["headers"] = record.record.headers.iter().map(pair).collect();
-    }
-    object
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use kafkarium_client::metadata::TopicPartition;
     use kafkarium_protocol::records::Record;
+    use kafkarium_tasks::record_to_json;
     use proptest::prelude::*;
 
     fn parser(format: ProduceInputFormat) -> InputRecordParser {

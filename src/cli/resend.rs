@@ -17,6 +17,7 @@ use kafkarium_admin::topic_copy::{self, OffsetSpec};
 use kafkarium_client::dead_letter::ResentDeadLetterOffsets;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::record_filter;
+use kafkarium_command::time::LocalTimeZone;
 use kafkarium_net::topic_lock::{GroupBackedTopicLock, TopicLockAcquireError};
 use kafkarium_net::wall_ms;
 use kafkarium_tasks::transfer::resend::{
@@ -72,8 +73,13 @@ pub(crate) struct DeadLetterResendArgs {
 impl DeadLetterResendArgs {
     /// Resends the dead letters up to the current end offsets.
     pub(crate) fn run(&self) -> CliResult {
-        let filter = record_filter::parse_record_filter(self.condition.as_deref().unwrap_or_default(), wall_ms(), 0);
+        let filter = record_filter::parse_record_filter(
+            self.condition.as_deref().unwrap_or_default(),
+            wall_ms(),
+            &LocalTimeZone::UTC,
+        );
         let filter = filter.map_err(CliError::usage)?;
+        output::print_assumed_zone(filter.times());
         if !self.dry_run {
             self.cluster.check_writable()?;
         }

@@ -179,6 +179,9 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Produce(ProduceOrStopCommand::Stop { name }) => {
             with_optional_arg(CommandLine::new("produce stop"), name.as_deref())
         }
+        Command::Produce(ProduceOrStopCommand::Control { name, action }) => {
+            CommandLine::new("produce").arg(name).flag_if(&format!("--{}", action.option().0), true)
+        }
         Command::Produce(ProduceOrStopCommand::Records(records)) => produce_command_line(records),
         Command::Consume(command) => command.to_line(),
         Command::Wait { predicate, within } => {
@@ -220,6 +223,7 @@ fn broker_command_line(command: &BrokerCommand) -> CommandLine {
     match command {
         BrokerCommand::Add => CommandLine::new("broker add"),
         BrokerCommand::Remove { who } => CommandLine::new("broker remove").with_words(who),
+        BrokerCommand::Describe { id } => CommandLine::new("broker describe").arg(&id.to_string()),
         BrokerCommand::Metrics => CommandLine::new("broker metrics"),
         BrokerCommand::List => CommandLine::new("broker list"),
     }

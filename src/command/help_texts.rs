@@ -75,6 +75,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["broker metrics"],
         &["broker list"],
     ),
+    define_help("broker describe", "Changes nothing.", &["broker describe 2"], &["broker list", "config describe"]),
     define_help("broker list", "Changes nothing.", &["broker list"], &["quorum describe"]),
     define_help(
         "link cut",
@@ -248,7 +249,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "undo",
         "It restores the value before; other faults stay. On an attached cluster it cancels a `restart` that is running.",
-        &["undo", "undo link cut 1 2"],
+        &["undo", "undo fault", "undo link cut 1 2"],
         &["heal"],
     ),
     define_help(
@@ -457,6 +458,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
             "produce orders --rate 50/s --acks all",
             "produce orders --key user-%n --count 100",
             "produce orders --key alice --tombstone",
+            "produce orders --pause",
             "produce stop",
         ],
         &["consume", "expect"],

@@ -41,6 +41,7 @@ pub mod setting_lists;
 mod subcommands;
 #[cfg(test)]
 mod tests;
+pub mod time;
 pub mod timeouts;
 pub mod values;
 
@@ -57,14 +58,16 @@ pub use json_reply::{CommandReplyJson, execute_line};
 pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::ShowPipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
-pub use records::{Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, decode_byte_escapes};
+pub use records::{
+    Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, RecordTransaction, decode_byte_escapes,
+};
 pub use reply::{ConsoleCommandOutcome, Reply};
 pub use security::{CertCommand, UserLoginFaultCommand};
 pub use subcommands::{
     ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
     ConfigResourceArg, ConsumeOptions, DiskFaultCommand, DropMessageCommand, DroppedMessageDirection, ElectCommand,
-    GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand, LinkFaultCommand, OnOff,
-    ProduceOrStopCommand, ProduceRecordOptions, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
+    GroupCommand, GroupMembershipArgs, GroupProtocolArg, InFlightMessageCommand, LinkFaultCommand, LoadControlAction,
+    OnOff, ProduceOrStopCommand, ProduceRecordOptions, ProduceRecordsCommandArgs, QuorumCommand, ReassignCommand,
     ReassignOptions, RunCommandDuration, TopicCommand, TransactionCommand, parse_acks,
 };
 pub use values::PartitionArg;
@@ -239,7 +242,7 @@ pub enum Command {
     Heal,
     /// Undo the last fault or change
     Undo {
-        /// End only this fault, given as its command
+        /// End only this fault, given as its command; `fault` means the last one, and leaves loads and readers running
         #[arg(value_name = "FAULT", trailing_var_arg = true)]
         fault: Vec<String>,
     },
@@ -377,7 +380,7 @@ impl Command {
             | Command::Spread { .. }
             | Command::Elect(_)
             | Command::Wait { .. } => true,
-            Command::Produce(produce) => !matches!(produce, ProduceOrStopCommand::Stop { .. }),
+            Command::Produce(produce) => matches!(produce, ProduceOrStopCommand::Records(_)),
             Command::Topic(topic) => !matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
             Command::Config(config) => matches!(config, ConfigCommand::Alter { .. }),
             Command::Reassign(reassign) => !matches!(reassign, ReassignCommand::List),
@@ -394,7 +397,7 @@ impl Command {
             planned if planned.is_dry_run() => true,
             Command::ClientFault(command) => matches!(command, ClientFaultCommand::Requests { .. }),
             Command::Console(command) => matches!(command, ConsoleCommand::Xray { .. }),
-            Command::Broker(broker) => matches!(broker, BrokerCommand::List | BrokerCommand::Metrics),
+            Command::Broker(broker) => !matches!(broker, BrokerCommand::Add | BrokerCommand::Remove { .. }),
             Command::Topic(topic) => matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),
             Command::Config(config) => !matches!(config, ConfigCommand::Alter { .. }),
             Command::Reassign(reassign) => matches!(reassign, ReassignCommand::List),
@@ -498,6 +501,9 @@ impl Command {
         self
     }
 
+    /// The word after `undo` that means the last fault, whatever was started since.
+    pub const LAST_FAULT: &str = "fault";
+
     /// Whether this command does everything that the pending `undo` would do.
     pub fn supersedes_undo(&self, undo: &Command) -> bool {
         match (self, undo) {
@@ -560,6 +566,10 @@ impl Command {
             Command::Produce(ProduceOrStopCommand::Records(produce)) if produce.records.rate.is_some() => {
                 let name = produce.workload_name().to_owned();
                 Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }))
+            }
+            Command::Produce(ProduceOrStopCommand::Control { name, action: LoadControlAction::Pause }) => {
+                let resume = ProduceOrStopCommand::Control { name: name.clone(), action: LoadControlAction::Resume };
+                Some(Command::Produce(resume))
             }
             Command::Consume(consume) => consume.undo_command().map(Command::Consume),
             Command::Demo => Some(Command::Produce(ProduceOrStopCommand::Stop { name: Some("demo".to_owned()) })),

@@ -10,8 +10,8 @@ use super::broker_selector::BrokerSelector;
 use super::limits;
 use super::predicate::ClusterPredicate;
 use super::subcommands::{
-    ApiMessageSelector, ClockSkewArgs, ConfigResourceArg, DroppedMessageDirection, ProduceOrStopCommand,
-    ProduceRecordsCommandArgs, RunCommandDuration,
+    ApiMessageSelector, ClockSkewArgs, ConfigResourceArg, DroppedMessageDirection, LoadControlAction,
+    ProduceOrStopCommand, ProduceRecordsCommandArgs, RunCommandDuration,
 };
 use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg};
 use clap::error::ErrorKind;
@@ -216,7 +216,15 @@ enum ProduceSubcommand {
 
 impl Args for ProduceOrStopCommand {
     fn augment_args(command: Command) -> Command {
-        ProduceSubcommand::augment_subcommands(ProduceRecordsCommandArgs::augment_args(command))
+        let mut command = ProduceRecordsCommandArgs::augment_args(command);
+        for (name, help) in LoadControlAction::ALL.map(LoadControlAction::option) {
+            let options = command.get_arguments().filter(|arg| !arg.is_positional() && !arg.is_global_set());
+            let others: Vec<_> = options.map(|arg| arg.get_id().clone()).collect();
+            let flag = Arg::new(name).long(name).action(clap::ArgAction::SetTrue).conflicts_with_all(others);
+            command = command.arg(flag.help(help).help_heading("A load that runs"));
+        }
+
+        ProduceSubcommand::augment_subcommands(command)
             .args_conflicts_with_subcommands(true)
             .subcommand_negates_reqs(true)
     }
@@ -228,7 +236,11 @@ impl Args for ProduceOrStopCommand {
 impl FromArgMatches for ProduceOrStopCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ProduceOrStopCommand, Error> {
         if matches.subcommand_name().is_none() {
-            return ProduceRecordsCommandArgs::from_arg_matches(matches).map(ProduceOrStopCommand::Records);
+            let produce = ProduceRecordsCommandArgs::from_arg_matches(matches)?;
+            return Ok(match LoadControlAction::ALL.into_iter().find(|action| matches.get_flag(action.option().0)) {
+                Some(action) => ProduceOrStopCommand::Control { name: produce.topic, action },
+                None => ProduceOrStopCommand::Records(produce),
+            });
         }
         let ProduceSubcommand::Stop { name } = ProduceSubcommand::from_arg_matches(matches)?;
         Ok(ProduceOrStopCommand::Stop { name })

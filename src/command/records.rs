@@ -58,9 +58,30 @@ pub struct DisplayRecord {
     pub leader_epoch: i32,
     /// Its bytes, if the text above is not the same: it has invalid UTF-8, a null header, or a schema.
     pub original: Option<Box<RawRecordFields>>,
+    pub transaction: RecordTransaction,
+}
+
+/// The transaction of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum RecordTransaction {
+    /// It has none, or its reader does not track transactions.
+    #[default]
+    None,
+    Committed,
+    Aborted,
+    /// No marker of this producer was read after it.
+    Open {
+        producer_id: i64,
+    },
 }
 
 impl DisplayRecord {
+    /// The bytes of its key, value and headers as text.
+    pub fn text_size(&self) -> usize {
+        let headers = self.headers.iter().flat_map(|(name, value)| [name, value]);
+        self.key.iter().chain(&self.value).chain(headers).map(String::len).sum()
+    }
+
     /// The bytes that were read.
     pub fn original_bytes(&self) -> RawRecordFields {
         let bytes = |text: &String| text.clone().into_bytes();

@@ -30,6 +30,12 @@ pub enum BrokerCommand {
     },
     /// Show how long the brokers' writes take, and when they last got messages
     Metrics,
+    /// Show a broker's address, rack, log directories, what it leads, and its settings
+    Describe {
+        /// The broker's id
+        #[arg(value_name = "BROKER", value_parser = crate::values::parse_broker_id)]
+        id: kafkarium_protocol::ids::BrokerId,
+    },
     /// List the brokers and their state
     #[command(visible_alias = "ls")]
     List,
@@ -553,6 +559,38 @@ pub enum ProduceOrStopCommand {
         /// The load's name: `--name`, or else the topic.
         name: Option<String>,
     },
+    /// Pause, resume or kill a steady load.
+    Control {
+        /// The load's name.
+        name: String,
+        action: LoadControlAction,
+    },
+}
+
+/// What a command can do to a load, besides stopping it. These are options, because verbs would take the names of topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LoadControlAction {
+    /// It sends no new records.
+    Pause,
+    Resume,
+    /// It ends at once, without waiting for the records in flight.
+    Kill,
+}
+
+impl LoadControlAction {
+    pub const ALL: [LoadControlAction; 3] =
+        [LoadControlAction::Pause, LoadControlAction::Resume, LoadControlAction::Kill];
+
+    /// The name of its option, and the help text.
+    pub(crate) fn option(self) -> (&'static str, &'static str) {
+        match self {
+            LoadControlAction::Pause => ("pause", "Pause the load with this name: it sends no new records"),
+            LoadControlAction::Resume => ("resume", "Resume the paused load with this name"),
+            LoadControlAction::Kill => {
+                ("kill", "End the load with this name without waiting for the records in flight")
+            }
+        }
+    }
 }
 
 /// Records to write. A topic of the name `stop` has to be written to by other means.
@@ -711,7 +749,11 @@ impl ConsumeOptions {
     /// # Errors
     /// If the condition is invalid.
     pub fn parse_filter(&self, wall_ms: i64) -> Result<RecordFilter, String> {
-        record_filter::parse_record_filter(self.condition.as_deref().unwrap_or_default(), wall_ms, 0)
+        record_filter::parse_record_filter(
+            self.condition.as_deref().unwrap_or_default(),
+            wall_ms,
+            &crate::time::LocalTimeZone::UTC,
+        )
     }
 
     /// How many fetched records to take if `needed` are missing. A member commits what it takes, so it takes no more. Without a

@@ -356,8 +356,8 @@ fn values_keep_their_meaning() {
         ("earliest", ConsumeStartPosition::Earliest),
         ("120", ConsumeStartPosition::Offset(120)),
         ("-10", ConsumeStartPosition::Last(10)),
-        ("5m", ConsumeStartPosition::Ago(Duration::from_secs(300))),
-        ("1970-01-01T00:00:01Z", ConsumeStartPosition::Timestamp(1_000)),
+        ("5m", ConsumeStartPosition::Time(time::TimeArg::Ago(Duration::from_secs(300)))),
+        ("1970-01-01T00:00:01Z", ConsumeStartPosition::Time(time::TimeArg::Timestamp(1_000))),
     ] {
         assert_eq!(text.parse(), Ok(from), "{text}");
     }
@@ -495,8 +495,8 @@ fn any_start_position() -> impl Strategy<Value = ConsumeStartPosition> {
         Just(ConsumeStartPosition::Latest),
         (0..i64::MAX).prop_map(ConsumeStartPosition::Offset),
         any::<u32>().prop_map(ConsumeStartPosition::Last),
-        any_duration().prop_map(ConsumeStartPosition::Ago),
-        (0..4_000_000_000_000_i64).prop_map(ConsumeStartPosition::Timestamp),
+        any_duration().prop_map(time::TimeArg::Ago).prop_map(ConsumeStartPosition::Time),
+        (0..4_000_000_000_000_i64).prop_map(time::TimeArg::Timestamp).prop_map(ConsumeStartPosition::Time),
     ]
 }
 

@@ -6,6 +6,7 @@
 //! Not here: whether a broker, topic or partition exists (the host knows), and valid topic names (the broker returns
 //! Kafka's error).
 
+use crate::time::TimeArg;
 use crate::{BrokerSelector, limits};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -85,11 +86,6 @@ pub fn parse_timestamp(text: &str) -> Option<i64> {
     let in_utc = |at: DateTime| Offset::UTC.to_timestamp(at);
     let at = joined.parse::<Timestamp>().or_else(|_| text.parse::<DateTime>().and_then(in_utc)).ok()?;
     Some(at.as_millisecond()).filter(|since| *since >= 0)
-}
-
-/// Writes what [`parse_timestamp`] reads.
-fn format_timestamp(millis: i64) -> String {
-    Timestamp::from_millisecond(millis).map_or_else(|_| millis.to_string(), |at| format!("{at:.3}"))
 }
 
 /// Text with the escapes that shells leave in it: `\t`, `\n`, `\r`, `\0` and `\\`. Any other backslash is one.
@@ -583,10 +579,15 @@ pub enum ConsumeStartPosition {
     Offset(i64),
     /// So many records before the end of each partition: `-10`.
     Last(u32),
-    /// With what was written in the last while: `5m`.
-    Ago(Duration),
-    /// With the first record stamped at or after a moment, milliseconds since 1970 UTC: `2026-01-31T12:00:00Z`.
-    Timestamp(i64),
+    /// With the first record whose timestamp is this time or later: `5m`, `2026-01-31T12:00:00Z`.
+    Time(TimeArg),
+}
+
+impl ConsumeStartPosition {
+    /// Its time, if it is one.
+    pub fn time(self) -> Option<TimeArg> {
+        if let ConsumeStartPosition::Time(time) = self { Some(time) } else { None }
+    }
 }
 
 impl FromStr for ConsumeStartPosition {
@@ -603,10 +604,7 @@ impl FromStr for ConsumeStartPosition {
         if let Some(offset) = text.parse().ok().filter(|offset| *offset >= 0) {
             return Ok(ConsumeStartPosition::Offset(offset));
         }
-        if let Ok(ago) = parse_duration(text) {
-            return Ok(ConsumeStartPosition::Ago(ago));
-        }
-        parse_timestamp(text).map(ConsumeStartPosition::Timestamp).ok_or_else(|| {
+        text.parse().map(ConsumeStartPosition::Time).map_err(|_| {
             format!("`{text}` is not a start position: write earliest, latest, 120, -10, 5m or 2026-01-31T12:00:00Z")
         })
     }
@@ -619,8 +617,7 @@ impl fmt::Display for ConsumeStartPosition {
             ConsumeStartPosition::Latest => f.write_str("latest"),
             ConsumeStartPosition::Offset(offset) => offset.fmt(f),
             ConsumeStartPosition::Last(last) => write!(f, "-{last}"),
-            ConsumeStartPosition::Ago(ago) => f.write_str(&format_duration_arg(*ago)),
-            ConsumeStartPosition::Timestamp(millis) => f.write_str(&format_timestamp(*millis)),
+            ConsumeStartPosition::Time(time) => time.fmt(f),
         }
     }
 }

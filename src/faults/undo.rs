@@ -106,6 +106,20 @@ impl UndoStack {
         self.0.pop()
     }
 
+    /// Removes the newest entry that does not merely stop a reader, or stop or resume a load.
+    pub fn pop_fault(&mut self) -> Option<UndoEntry> {
+        let is_about_client = |entry: &UndoEntry| {
+            matches!(
+                entry,
+                UndoEntry::Opposite(
+                    Command::Produce(_) | Command::Consume(kafkarium_command::ConsumeCommand::Stop { .. })
+                )
+            )
+        };
+        let index = self.0.iter().rposition(|entry| !is_about_client(entry))?;
+        Some(self.0.remove(index))
+    }
+
     pub fn clear(&mut self) {
         self.0.clear();
     }

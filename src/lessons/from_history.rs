@@ -62,9 +62,9 @@ fn command_role(command: &Command) -> HistoryCommandKind {
         | Command::Undo { .. }
         | Command::Heal => HistoryCommandKind::Fault,
         // The lesson does not recreate the groups and transactions of these, so it would fail there.
-        Command::Broker(BrokerCommand::List | BrokerCommand::Metrics) | Command::Group(_) | Command::Transaction(_) => {
-            HistoryCommandKind::Ignored
-        }
+        Command::Broker(BrokerCommand::List | BrokerCommand::Metrics | BrokerCommand::Describe { .. })
+        | Command::Group(_)
+        | Command::Transaction(_) => HistoryCommandKind::Ignored,
         Command::Broker(_)
         | Command::Topic(_)
         | Command::Config(_)

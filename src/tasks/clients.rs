@@ -8,7 +8,7 @@ use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::ConsumerOptions;
 use kafkarium_command::values::RecordRate;
-use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceRecordsCommandArgs, Reply};
+use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, LoadControlAction, ProduceRecordsCommandArgs, Reply};
 use kafkarium_schemas::KeyOrValue;
 use kafkarium_view::OwnClient;
 use kafkarium_view::inventory::WorkloadInventory;
@@ -42,7 +42,7 @@ impl WorkloadTasks {
     /// The loads and consumers that run.
     pub fn own_clients(&self) -> Vec<OwnClient> {
         let loads = lock_ignoring_poison(&self.loads);
-        let loads = loads.iter().filter(|(_, load)| load.is_running()).map(|(name, _)| OwnClient::load(name));
+        let loads = loads.iter().filter(|(_, load)| load.is_running()).map(|(name, load)| load.to_own_client(name));
         let consumers = lock_ignoring_poison(&self.shared.consumers);
         let consumers = consumers.iter().filter(|(_, consumer)| consumer.is_running());
         loads.chain(consumers.map(|(name, consumer)| OwnClient::consumer(name, consumer.group()))).collect()
@@ -68,6 +68,18 @@ impl WorkloadLauncher for &WorkloadTasks {
 
     fn stop_loads(&mut self, name: Option<&str>) -> Vec<String> {
         self.stop_load(name)
+    }
+
+    fn control_load(&mut self, name: &str, action: LoadControlAction) -> bool {
+        let loads = lock_ignoring_poison(&self.loads);
+        let Some(load) = loads.get(name).filter(|load| load.is_running()) else { return false };
+        load.control(action);
+        drop(loads);
+
+        if action == LoadControlAction::Kill {
+            self.stop_load(Some(name));
+        }
+        true
     }
 
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {

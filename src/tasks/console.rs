@@ -7,8 +7,11 @@
 //! Not here: commands (each host's `execute`), and the view (`observation`).
 
 use crate::WorkloadTasks;
+use crate::save_records::RecordSaver;
 use kafkarium_command::{Command, ConsoleCommandOutcome, ProduceFormInput, Reply, execute_line};
-use kafkarium_view::{ConsoleCommandReply, SqlQueryState, SubmittedCommandId, TailId, TopicTailRequest};
+use kafkarium_view::{
+    ConsoleCommandReply, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId, TopicTailRequest,
+};
 use serde_json::Value;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -113,6 +116,15 @@ impl ConsoleClientTasks {
             drop(sender.send(ConsoleCommandReply { id, line, outcome }));
         });
         id
+    }
+
+    /// Writes records to a new file.
+    pub fn save_records(&mut self, workload: &WorkloadTasks, request: &SaveRecordsRequest) -> SubmittedCommandId {
+        let saver = RecordSaver::new(workload, request);
+        self.spawn_command(&request.progress_text(), move || match saver.run() {
+            Ok(summary) => ConsoleCommandOutcome::Done { summary, output: Vec::new() },
+            Err(reason) => ConsoleCommandOutcome::Failed { reason, hint: String::new() },
+        })
     }
 
     /// The replies since the last call.

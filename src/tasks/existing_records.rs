@@ -6,13 +6,12 @@
 //! Not here: following a topic (`tail`), and the command `consume` (`one_shot`).
 
 use super::one_shot::decode_records;
-use super::tail::to_start_offset;
-use kafkarium_client::consumer::{Consumer, ConsumerOptions};
+use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_schemas::TopicSchemas;
-use kafkarium_view::TopicTailRequest;
+use kafkarium_view::{TailStart, TopicTailRequest};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -65,4 +64,14 @@ pub(super) async fn read_existing_records(
     records.truncate(max);
     let decoded = decode_records(records, schemas.as_ref()).await;
     Ok(decoded.into_iter().filter(|record| request.query.matches(record)).collect())
+}
+
+fn to_start_offset(from: TailStart) -> StartOffset {
+    match from {
+        TailStart::End => StartOffset::Latest,
+        TailStart::Start => StartOffset::Earliest,
+        TailStart::Last(count) => StartOffset::LastRecords(count),
+        TailStart::Offset(offset) => StartOffset::Offset(offset),
+        TailStart::Time(time_ms) => StartOffset::Timestamp(time_ms),
+    }
 }

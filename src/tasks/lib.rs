@@ -14,10 +14,12 @@ mod load;
 mod one_shot;
 mod reassigner;
 mod record_access;
+mod save_records;
 mod tail;
 pub mod transfer;
 
 pub use one_shot::to_decoded_record;
+pub use save_records::record_to_json;
 
 use consumer::BackgroundConsumerTask;
 use kafkarium_command::{DisplayRecord, ProduceFormInput};

@@ -10,10 +10,11 @@ use kafkarium_client::DestinationBroker;
 use kafkarium_client::admin::RetryingAdminRequest;
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_client::metadata::ClientMetadataCache;
-use kafkarium_command::ProduceRecordsCommandArgs;
+use kafkarium_command::{LoadControlAction, ProduceRecordsCommandArgs};
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_view::OwnClient;
 use kafkarium_view::ledger::WorkloadId;
 use kafkarium_workload::consumers::RateLimitedConsumer;
 use kafkarium_workload::demo;
@@ -39,6 +40,8 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 pub(crate) struct LoadProducerTask {
     task: JoinHandle<()>,
     stop: watch::Sender<bool>,
+    /// The last action of a command.
+    action: watch::Sender<LoadControlAction>,
     status: Arc<Mutex<BackgroundProducerStatus>>,
     source: LoadRecordSource,
 }
@@ -58,14 +61,22 @@ impl LoadProducerTask {
         name: &str,
     ) -> LoadProducerTask {
         let (stop, stopped) = watch::channel(false);
+        let action = watch::Sender::new(LoadControlAction::Resume);
         let status =
             Arc::new(Mutex::new(BackgroundProducerStatus { is_running: true, ..BackgroundProducerStatus::default() }));
         lock_ignoring_poison(&shared.ledger).start_workload(id, source.acks());
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
         let client_id = load.client_id.clone();
-        let run = LoadTaskRunner { shared, source: source.clone(), status: Arc::clone(&status), stopped, client_id };
+        let run = LoadTaskRunner {
+            shared,
+            source: source.clone(),
+            status: Arc::clone(&status),
+            stopped,
+            action: action.subscribe(),
+            client_id,
+        };
         let task = runtime.spawn(run.run(load));
-        LoadProducerTask { task, stop, status, source }
+        LoadProducerTask { task, stop, action, status, source }
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -75,6 +86,15 @@ impl LoadProducerTask {
     /// Its command and the number of its acknowledged records; `None` for the demo workload.
     pub(crate) fn command_and_acked(&self) -> Option<(ProduceRecordsCommandArgs, u64)> {
         Some((self.source.command()?.clone(), lock_ignoring_poison(&self.status).acked))
+    }
+
+    pub(crate) fn to_own_client(&self, name: &str) -> OwnClient {
+        let is_paused = *self.action.borrow() == LoadControlAction::Pause;
+        OwnClient::load(name, self.source.topics(), lock_ignoring_poison(&self.status).acked, is_paused)
+    }
+
+    pub(crate) fn control(&self, action: LoadControlAction) {
+        self.action.send_replace(action);
     }
 
     pub(crate) fn stop(&self) {
@@ -99,6 +119,7 @@ struct LoadTaskRunner {
     source: LoadRecordSource,
     status: Arc<Mutex<BackgroundProducerStatus>>,
     stopped: watch::Receiver<bool>,
+    action: watch::Receiver<LoadControlAction>,
     client_id: String,
 }
 
@@ -216,6 +237,7 @@ impl LoadTaskRunner {
         let mut driver = TcpClientDriver::from_config(load, self.shared.connection_config(&self.client_id));
         loop {
             let now = Instant::from_millis(driver.now_ms());
+            driver.client.control(*self.action.borrow());
             if *self.stopped.borrow() {
                 driver.client.stop(now);
             }

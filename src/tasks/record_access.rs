@@ -13,6 +13,7 @@ use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_command::DisplayRecord;
 use kafkarium_command::record_filter::parse_record_filter;
+use kafkarium_command::time::LocalTimeZone;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpClientDriver, wall_ms};
@@ -128,8 +129,8 @@ async fn consume(
     schemas: Option<Arc<TopicSchemas>>,
 ) -> Result<Vec<DisplayRecord>, RecordAccessError> {
     let RecordQuery { topic, condition, count, timeout } = &query;
-    let filter =
-        parse_record_filter(condition, wall_ms(), 0).map_err(|reason| Refused(format!("`{condition}`: {reason}")))?;
+    let filter = parse_record_filter(condition, wall_ms(), &LocalTimeZone::UTC)
+        .map_err(|reason| Refused(format!("`{condition}`: {reason}")))?;
     let options = ConsumerOptions {
         start: StartOffset::Earliest,
         read_committed: true,

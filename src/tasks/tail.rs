@@ -1,69 +1,90 @@
-//! A reader that follows a topic until it is closed, and returns new records on request.
+//! Runs the scan of a topic on sockets until it is closed, and returns its records on request.
 //!
-//! Invariants: when it follows the end, at most [`BUFFER_MAX`] records wait for a request; the oldest are dropped first,
-//! and counted. When it reads from an earlier offset, none are dropped: it stops fetching (one more response can
-//! arrive). Closing it closes its connections.
+//! Invariants: it reads only [`BUFFER_ITEMS_MAX`] items and [`BUFFER_BYTES_MAX`] bytes ahead, and one more step. Closing it closes its
+//! connections.
 //!
-//! Not here: the display of records.
+//! Not here: the merge of the partitions (`workload::scan`), and the display of records.
 
 use super::lock_ignoring_poison;
-use super::one_shot::decode_records;
-use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
-use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
+use super::one_shot::to_decoded_record;
 use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_schemas::TopicSchemas;
-use kafkarium_view::{TailStart, TailUpdate, TopicTailRequest};
+use kafkarium_view::{TailTopicState, TailUpdate, TopicTailRequest, TransactionMarker};
+use kafkarium_workload::scan::client::TopicScanClient;
+use kafkarium_workload::scan::{ScanItem, TopicScan};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
-use tokio::time::Instant;
 
-/// The most records that are buffered.
-const BUFFER_MAX: usize = 2_000;
-/// How long one poll may wait.
-const POLL_TIMEOUT: Duration = Duration::from_millis(250);
-/// After this long without a response of any leader, a problem is reported.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
+const BUFFER_ITEMS_MAX: usize = 500;
+const BUFFER_BYTES_MAX: usize = 4 << 20;
+/// How many items one step takes from the scan.
+pub(super) const STEP_ITEMS: usize = 1_000;
+/// How long one step may wait for a response.
+pub(super) const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+/// After this long without metadata, a problem is reported.
+const METADATA_TIMEOUT_MS: u64 = 2_000;
 
-/// Records that were not requested yet.
+#[derive(Debug)]
+enum BufferedItem {
+    Record(DisplayRecord),
+    Marker(TransactionMarker),
+}
+
+/// The items that were not requested yet, and the state of the scan after them.
 #[derive(Debug, Default)]
-pub(super) struct TopicTailBuffer {
-    records: VecDeque<DisplayRecord>,
-    problem: String,
-    skipped: u64,
-    read: u64,
-    /// Offsets up to the ends of the partitions.
-    remaining: u64,
+struct TailBuffer {
+    items: VecDeque<BufferedItem>,
+    /// The size of the records.
+    bytes: usize,
+    status: TailUpdate,
 }
 
-impl TopicTailBuffer {
-    /// Takes a record in; all are kept if nothing may be left out.
-    pub(super) fn push(&mut self, record: DisplayRecord, all: bool) {
-        if !all && self.records.len() == BUFFER_MAX {
-            self.records.pop_front();
-            self.skipped += 1;
-        }
-        self.records.push_back(record);
+impl TailBuffer {
+    fn is_full(&self) -> bool {
+        self.items.len() >= BUFFER_ITEMS_MAX || self.bytes >= BUFFER_BYTES_MAX
     }
 
-    pub(super) fn take_batch(&mut self, limit: usize) -> TailUpdate {
-        let count = limit.min(self.records.len());
-        TailUpdate {
-            records: self.records.drain(..count).collect(),
-            problem: self.problem.clone(),
-            skipped: std::mem::take(&mut self.skipped),
-            read: std::mem::take(&mut self.read),
-            left: self.remaining,
+    fn push(&mut self, items: Vec<BufferedItem>, mut status: TailUpdate) {
+        for item in &items {
+            if let BufferedItem::Record(record) = item {
+                self.bytes += record.text_size();
+            }
         }
+        self.items.extend(items);
+
+        status.read += self.status.read;
+        status.start_offsets.append(&mut self.status.start_offsets);
+        self.status = status;
+    }
+
+    fn take(&mut self, limit: usize) -> TailUpdate {
+        let mut update = self.status.clone();
+        self.status.read = 0;
+        self.status.start_offsets.clear();
+
+        while update.records.len() < limit
+            && let Some(item) = self.items.pop_front()
+        {
+            match item {
+                BufferedItem::Record(record) => {
+                    self.bytes -= record.text_size();
+                    update.records.push(record);
+                }
+                BufferedItem::Marker(marker) => update.markers.push(marker),
+            }
+        }
+        update.left = update.left.map(|left| left + self.items.len() as u64);
+        update
     }
 }
 
-/// A task that follows a topic and buffers its new records.
+/// A task that reads a topic into a buffer.
 #[derive(Debug)]
 pub(super) struct TailReader {
     shared: Arc<TailReaderShared>,
@@ -72,9 +93,9 @@ pub(super) struct TailReader {
 
 #[derive(Debug, Default)]
 struct TailReaderShared {
-    buffer: Mutex<TopicTailBuffer>,
-    /// Records were taken: a reader that waits for capacity continues.
-    taken: Notify,
+    buffer: Mutex<TailBuffer>,
+    /// A full buffer has room again.
+    has_room: Notify,
 }
 
 impl Drop for TailReader {
@@ -92,98 +113,76 @@ impl TailReader {
         request: &TopicTailRequest,
     ) -> TailReader {
         let shared = Arc::new(TailReaderShared::default());
-        let task = runtime.spawn(run_tail(config, schemas, request.clone(), Arc::clone(&shared)));
+        lock_ignoring_poison(&shared.buffer).status.direction = request.direction;
+
+        let task = runtime.spawn(run_tail(config, schemas, Arc::new(request.clone()), Arc::clone(&shared)));
         TailReader { shared, task }
     }
 
     pub(super) fn poll(&self, limit: usize) -> TailUpdate {
-        let batch = lock_ignoring_poison(&self.shared.buffer).take_batch(limit);
-        self.shared.taken.notify_one();
-        batch
+        let mut buffer = lock_ignoring_poison(&self.shared.buffer);
+        let was_full = buffer.is_full();
+        let update = buffer.take(limit);
+
+        if was_full && !buffer.is_full() {
+            self.shared.has_room.notify_one();
+        }
+        update
     }
 }
 
-/// Where a reader begins.
-pub(super) fn to_start_offset(from: TailStart) -> StartOffset {
-    match from {
-        TailStart::End => StartOffset::Latest,
-        TailStart::Start => StartOffset::Earliest,
-        TailStart::Last(count) => StartOffset::LastRecords(count),
-        TailStart::Offset(offset) => StartOffset::Offset(offset),
-        TailStart::Time(time_ms) => StartOffset::Timestamp(time_ms),
+/// The state of a scan, with the reason if its topic cannot be found.
+pub(super) fn take_scan_status(driver: &mut TcpClientDriver<TopicScanClient>) -> TailUpdate {
+    let mut status = driver.client.scan.take_status();
+    if let Some(error) = driver.client.topic_error {
+        status.problem = format!("{}: {error}", driver.client.scan.request().topic);
+    } else if status.topic == TailTopicState::Unknown && driver.now_ms() > METADATA_TIMEOUT_MS {
+        status.problem = driver.last_connection_failure().unwrap_or("no broker answers").to_owned();
     }
+    status
 }
 
 async fn run_tail(
     config: ConnectionConfig,
     schemas: Option<Arc<TopicSchemas>>,
-    request: TopicTailRequest,
+    request: Arc<TopicTailRequest>,
     shared: Arc<TailReaderShared>,
 ) {
-    let topic = &request.topic;
-    let options = ConsumerOptions {
-        start: to_start_offset(request.from),
-        partitions: request.partitions.clone(),
-        metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
-        ..ConsumerOptions::default()
-    };
-    let config = config.with_current_broker_first(topic).await;
-    let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
-    let started_at = Instant::now();
-    let keeps_all = request.is_paging || request.from.reads_every_record();
-    let mut last_error: Option<(Instant, String)> = None;
+    let config = config.with_current_broker_first(&request.topic).await;
+    let mut driver = TcpClientDriver::from_config(TopicScanClient::new(TopicScan::new(&request)), config);
+
     loop {
-        // From an earlier offset on, no record is dropped: reading waits until some are taken.
-        while keeps_all && lock_ignoring_poison(&shared.buffer).records.len() >= BUFFER_MAX / 2 {
-            shared.taken.notified().await;
+        let is_full = lock_ignoring_poison(&shared.buffer).is_full();
+        let items = driver.client.scan.take(if is_full { 0 } else { STEP_ITEMS });
+        let has_more = !items.is_empty();
+        let read = items.iter().filter(|item| matches!(item, ScanItem::Record(..))).count() as u64;
+
+        let matching = if has_more { decode_and_filter(items, schemas.clone(), &request).await } else { Vec::new() };
+        let status = TailUpdate { read, ..take_scan_status(&mut driver) };
+        lock_ignoring_poison(&shared.buffer).push(matching, status);
+
+        tokio::select! {
+            () = driver.step(if has_more { Duration::ZERO } else { POLL_TIMEOUT }) => {}
+            () = shared.has_room.notified() => {}
         }
-        driver.step(POLL_TIMEOUT).await;
-        let records = driver.client.take_records();
-        if let Some(error) = driver.client.take_errors().into_iter().next_back() {
-            last_error = Some((Instant::now(), error.message));
-        }
-        // A temporary error is forgotten after a while.
-        last_error = last_error.filter(|(at, _)| records.is_empty() && at.elapsed() < IDLE_TIMEOUT * 2);
-        let unknown = driver.client.positions().find(|(_, next, _)| next.is_none()).map(|(partition, ..)| partition);
-        let problem = match (&last_error, unknown) {
-            (Some((_, error)), _) => error.clone(),
-            (None, Some(partition)) if started_at.elapsed() > IDLE_TIMEOUT => {
-                format!("{partition} has no leader that answers")
-            }
-            (None, None) if started_at.elapsed() > IDLE_TIMEOUT && driver.client.positions().next().is_none() => {
-                driver.last_connection_failure().map_or_else(|| format!("there is no topic {topic}"), str::to_owned)
-            }
-            _ => String::new(),
-        };
-        // Conditions are checked before the lock, so that drawing does not wait for them.
-        let read = records.len() as u64;
-        let decoded = decode_records(records, schemas.as_ref()).await;
-        let matching: Vec<DisplayRecord> = decoded.into_iter().filter(|record| request.query.matches(record)).collect();
-        let ahead = |(_, next, end): (_, Option<i64>, i64)| u64::try_from(end - next.unwrap_or(end)).unwrap_or(0);
-        let left = driver.client.positions().map(ahead).sum();
-        let mut buffer = lock_ignoring_poison(&shared.buffer);
-        buffer.read += read;
-        buffer.remaining = left;
-        matching.into_iter().for_each(|record| buffer.push(record, keeps_all));
-        buffer.problem = problem;
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+async fn decode_and_filter(
+    items: Vec<ScanItem>,
+    schemas: Option<Arc<TopicSchemas>>,
+    request: &Arc<TopicTailRequest>,
+) -> Vec<BufferedItem> {
+    let request = Arc::clone(request);
+    let convert = move |item| match item {
+        ScanItem::Record(read, transaction) => {
+            let record = DisplayRecord { transaction, ..to_decoded_record(&read, schemas.as_deref()) };
+            request.matches(&record).then_some(BufferedItem::Record(record))
+        }
+        ScanItem::Marker(marker) => Some(BufferedItem::Marker(marker)),
+    };
 
-    fn record(offset: i64) -> DisplayRecord {
-        DisplayRecord { offset, ..DisplayRecord::default() }
-    }
-
-    #[test]
-    fn records_beyond_the_buffer_are_dropped_and_counted() {
-        let mut buffer = TopicTailBuffer::default();
-        (0..2_500).for_each(|offset| buffer.push(record(offset), false));
-        let batch = buffer.take_batch(10);
-        assert_eq!((batch.records.len(), batch.records[0].offset, batch.skipped), (10, 500, 500));
-        assert_eq!(buffer.take_batch(10_000).records.len(), BUFFER_MAX - 10);
-        assert_eq!(buffer.take_batch(10), TailUpdate::default());
-    }
+    // A search, and a request to a schema registry, would delay the loads on this runtime.
+    let matching = tokio::task::spawn_blocking(move || items.into_iter().filter_map(convert).collect()).await;
+    matching.unwrap_or_default()
 }

@@ -284,3 +284,14 @@ pub(crate) fn action_unavailable_reason(view: &ClusterView, changes: bool) -> Op
     };
     refused.map(|title| (title, remedy))
 }
+
+/// The groups whose lag an attached console does not know now: `40 groups not measured yet`.
+pub(crate) fn format_unmeasured_groups(view: &ClusterView) -> Option<String> {
+    let attached = view.host.attached.as_ref()?;
+    let groups = |count: usize| crate::numbers::pluralize(count as u64, "group");
+    match (attached.unmeasured_groups, attached.stale_groups) {
+        (0, 0) => None,
+        (0, stale) => Some(format!("{} with an old lag", groups(stale))),
+        (unmeasured, _) => Some(format!("{} not measured yet", groups(unmeasured))),
+    }
+}

@@ -13,10 +13,12 @@ use crate::theme::Theme;
 use crate::update::update;
 use crate::{commands, screenshot};
 use kafkarium_view::{
-    ConsoleBackend, LessonReaderAction, SqlQueryState, TailId, ViewChangeLevel, ViewRequest, ViewTimeMode,
+    ConsoleBackend, LessonReaderAction, SqlQueryState, TailDirection, TailId, TailUpdate, ViewChangeLevel, ViewRequest,
+    ViewTimeMode,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The least time between two frames if only offsets and rates have changed.
@@ -43,7 +45,7 @@ pub struct ConsoleModelDriver {
     /// When the cluster's state has last changed.
     event_at: Option<Duration>,
     last_request: Option<ViewRequest>,
-    tail: Option<TailId>,
+    tails: OpenTails,
     /// The last state of the SQL query that the console got.
     sql: SqlQueryState,
 }
@@ -61,7 +63,7 @@ impl ConsoleModelDriver {
             has_input: false,
             event_at: None,
             last_request: None,
-            tail: None,
+            tails: OpenTails::default(),
             sql: SqlQueryState::default(),
         }
     }
@@ -122,7 +124,7 @@ impl ConsoleModelDriver {
         match &cmd {
             // The tail reads the cluster that the user leaves.
             Cmd::Lesson(LessonReaderAction::Open(_) | LessonReaderAction::Leave) => {
-                self.replace_tail_subscription(None, backend)
+                self.tails.execute(backend, Cmd::CloseTail);
             }
             Cmd::Submit(_) => self.outbox.push(cmd.clone()),
             _ => {}
@@ -130,19 +132,9 @@ impl ConsoleModelDriver {
 
         match execute_on_backend(backend, cmd) {
             CmdDispatchOutcome::Handled(msg) => return msg,
-            CmdDispatchOutcome::Unhandled(cmd) => match cmd {
-                Cmd::Read(request) => self.replace_tail_subscription(Some(backend.open_tail_reader(&request)), backend),
-                Cmd::CloseTail | Cmd::StopReading => self.replace_tail_subscription(None, backend),
-                cmd => self.outbox.push(cmd),
-            },
+            CmdDispatchOutcome::Unhandled(cmd) => self.outbox.extend(self.tails.execute(backend, cmd)),
         }
         None
-    }
-
-    fn replace_tail_subscription(&mut self, tail: Option<TailId>, backend: &mut impl ConsoleBackend) {
-        if let Some(old) = std::mem::replace(&mut self.tail, tail) {
-            backend.close_tail(old);
-        }
     }
 
     /// Handles replies, records and changes of the cluster.
@@ -152,9 +144,9 @@ impl ConsoleModelDriver {
             self.dispatch_message(backend, Msg::Reply(reply));
         }
 
-        if let (Some(tail), capacity @ 1..) = (self.tail, self.model.remaining_tail_capacity()) {
-            let batch = backend.poll_tail(tail, capacity);
-            if !batch.records.is_empty() || batch.skipped > 0 {
+        for direction in TailDirection::BOTH {
+            let Some(batch) = self.tails.poll(backend, &self.model, direction) else { continue };
+            if !batch.records.is_empty() || batch.read > 0 || !batch.start_offsets.is_empty() {
                 self.pending_change = self.pending_change.max(ViewChangeLevel::Progress);
             }
             self.dispatch_message(backend, Msg::Tail(batch));
@@ -221,6 +213,35 @@ impl ConsoleModelDriver {
     }
 }
 
+/// The tails that a console has open, at most one in each direction.
+#[derive(Debug, Default)]
+pub struct OpenTails(BTreeMap<TailDirection, TailId>);
+
+impl OpenTails {
+    /// Runs a command that opens or closes tails. Returns any other one.
+    pub fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Cmd> {
+        let closed = match cmd {
+            Cmd::Read(request) => Vec::from_iter(self.0.insert(request.direction, backend.open_tail_reader(&request))),
+            Cmd::StopReading(direction) => Vec::from_iter(self.0.remove(&direction)),
+            Cmd::CloseTail => std::mem::take(&mut self.0).into_values().collect(),
+            other => return Some(other),
+        };
+        closed.into_iter().for_each(|tail| backend.close_tail(tail));
+        None
+    }
+
+    /// As many records of the tail in a direction as the model takes, and its state; `None` if it is not open.
+    pub fn poll(
+        &self,
+        backend: &mut impl ConsoleBackend,
+        model: &Model,
+        direction: TailDirection,
+    ) -> Option<TailUpdate> {
+        let tail = *self.0.get(&direction)?;
+        Some(TailUpdate { direction, ..backend.poll_tail(tail, model.remaining_tail_capacity(direction)) })
+    }
+}
+
 /// A time in whole milliseconds.
 pub fn whole_millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
@@ -280,6 +301,10 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             Some(_) => None,
             None => Some(notice_from_result(Err("this cluster keeps no passwords".to_owned()))),
         },
+        Cmd::SaveRecords(request) => Some(notice_from_result(match backend.save_records(&request) {
+            Some(_) => Ok(request.progress_text()),
+            None => Err("no client can connect to this cluster".to_owned()),
+        })),
         Cmd::RequestTopics(containing) => Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX))),
         other => return CmdDispatchOutcome::Unhandled(other),
     })

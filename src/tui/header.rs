@@ -1,7 +1,7 @@
 //! The first rows: the cluster, its faults, the time, and the tabs.
 //!
 //! ```text
-//!  kafkarium  local · 3 brokers   y localhost:9092–9094    2 faults  u undo   ● LIVE  12:04:31.520
+//!  kafkarium  local · 3 brokers   y localhost:9092–9094    2 faults  u undo   ● LIVE  12-31 12:04:31.520 JST
 //!  1 Cluster  2 Partition  4 Groups  5 Topics  7 Faults  9 Learn  ? more
 //! ```
 //! Invariants: the tabs are the same on every screen of one width, and the place of `? more` shows the open one if it has none. Active
@@ -64,7 +64,18 @@ fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
         None if frame.width >= WidthBreakpoint::Full => 3,
         None => 1,
     };
-    format!(" {} ", format_cluster_time(view, view.at_ms, decimals))
+    let time = format_cluster_time(view, view.at_ms, decimals);
+    if view.host.world.is_some() {
+        return format!(" {time} ");
+    }
+
+    let format = match frame.width {
+        _ if view.host.is_replay() => "%F ",
+        WidthBreakpoint::Narrow => "",
+        _ => "%m-%d ",
+    };
+    let now = view.time_zone.to_zoned(view.wall_ms);
+    format!(" {}{time} {} ", now.strftime(format), now.strftime("%Z"))
 }
 
 /// The order in which screens get a tab if not all fit.

@@ -243,7 +243,11 @@ mod tests {
     use std::collections::BTreeSet;
 
     fn tables() -> impl Iterator<Item = &'static ScreenSpec> {
-        Screen::ALL.into_iter().map(Screen::spec).chain([&records::SPEC])
+        Screen::ALL.into_iter().map(Screen::spec).chain([
+            &records::SPEC,
+            &records::RECORD_SPEC,
+            &crate::screens::broker::SPEC,
+        ])
     }
 
     fn key_names(keys: &str) -> impl Iterator<Item = &str> {

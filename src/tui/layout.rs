@@ -185,7 +185,18 @@ impl ScreenLayout {
                 height: self.timeline.height - from_timeline,
                 ..self.timeline
             },
-            message: Rect { y: self.hints - rows, height: rows, ..self.area },
+            message: Rect { y: self.message.y - rows, height: self.message.height + rows, ..self.area },
+            ..self
+        }
+    }
+
+    /// The same with a row for notices that the body gives up.
+    #[must_use]
+    pub(crate) fn with_message_row_from_body(self) -> ScreenLayout {
+        ScreenLayout {
+            body: Rect { height: self.body.height - 1, ..self.body },
+            timeline: Rect { y: self.timeline.y - 1, ..self.timeline },
+            message: Rect { y: self.message.y - 1, height: self.message.height + 1, ..self.area },
             ..self
         }
     }

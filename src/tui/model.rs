@@ -4,7 +4,7 @@
 
 use super::headline;
 use super::headline::sentence::HeadlineSeverity;
-use super::layout::{ScreenLayout, TimelineHeight};
+use super::layout::{HeightBreakpoint, ScreenLayout, TimelineHeight};
 use super::list::input::FilterInput;
 use super::msg::CommandEffectPreview;
 use super::notices;
@@ -15,10 +15,11 @@ use super::screens::query::SqlScreen;
 use super::screens::records::RecordsScreen;
 use super::screens::{access, cluster, faults, groups, learn, partition, pipelines, quorum, topics, wire};
 use super::theme::{ColorDepth, Theme};
+use super::update::kill_preview::{self, KillPreview};
 use super::widgets::ledger_row;
 use super::widgets::timeline::{HISTORIES_FROM_ROWS, TimeAxis};
 use kafkarium_command::CommandDoc;
-use kafkarium_view::{ClusterView, ExplanationSubject, PartitionRow, ViewRequest};
+use kafkarium_view::{ClusterView, ExplanationSubject, LocalTimeZone, PartitionRow, TailDirection, ViewRequest};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 
@@ -78,6 +79,8 @@ pub struct Model {
     pub filter_input: Option<FilterInput>,
     /// The effect that is shown above the key bar.
     pub pending_confirm: Option<PendingKeyConfirm>,
+    /// The effect of `K`, which that row shows otherwise.
+    pub kill_preview: KillPreview,
     /// The change whose effect was requested.
     pub pending_change: Option<PendingChange>,
     /// The id of the last prompt for the cluster's name that has opened a dialog.
@@ -105,6 +108,8 @@ pub struct Model {
     /// The time axis when the mouse was pressed on it: a drag refers to it although the timeline moves.
     pub drag_axis: Option<TimeAxis>,
     pub schema_file_topics: SchemaFileTopics,
+    /// The user's zone. A simulated cluster is shown in UTC, so that it looks the same on every machine.
+    pub time_zone: LocalTimeZone,
 }
 
 /// The topics for which the host encodes typed keys and values with a schema file: each a name, or a prefix and `*`.
@@ -172,9 +177,15 @@ impl Model {
     /// The frame for a view. Tabs and ledger have rows even at 80 × 24, but not in a lesson, which needs the rows for its text.
     pub(crate) fn layout_for_view(&self, area: Rect, view: &ClusterView) -> Option<ScreenLayout> {
         // One row may replace the axis, so that the body does not move while it shows the effect of a key or a command.
+        let frame = ScreenLayout::new(area, self.timeline_height())?;
         let rows = notices::height(self, area.width);
         let has_problem = self.toasts.last().is_some_and(|toast| toast.level != HeadlineSeverity::Good);
-        let frame = ScreenLayout::new(area, self.timeline_height())?.with_message_rows(rows, rows > 1 || has_problem);
+        let frame = match frame.height {
+            _ if !kill_preview::is_shown(self) => frame.with_message_rows(rows, rows > 1 || has_problem),
+            // A row that is always there takes the timeline only where the body has none to spare.
+            HeightBreakpoint::Short => frame.with_message_rows(rows, false),
+            _ => frame.with_message_row_from_body().with_message_rows(rows - 1, true),
+        };
         if self.shows_only_lesson_picture() {
             let ledger = frame.ledger.map(|_| area.y);
             let y = area.y + u16::from(ledger.is_some());
@@ -276,6 +287,7 @@ impl Model {
             sort: self.cluster.sort,
             opened: Some(&self.cluster.expanded_topics | &self.cluster.visited_topics),
             table_rows: cluster::table_capacity(self),
+            hides_internal: !self.cluster.shows_internal,
             selected: list.selected.clone(),
             explain: self.overlays.iter().rev().find_map(|overlay| match overlay {
                 Dialog::Explain(about, _) => Some(about.clone()),
@@ -286,6 +298,7 @@ impl Model {
             window_ms: self.timeline_span_ms(),
             strip_samples: if shows_histories { usize::from(self.area.width.clamp(60, 240)) } else { 0 },
             spark_samples: 32,
+            time_zone: if self.view.host.world.is_some() { LocalTimeZone::UTC } else { self.time_zone.clone() },
             placement: self.overlays.iter().rev().find_map(|overlay| match overlay {
                 Dialog::Form(form) => form.placement_preview_request(),
                 _ => None,
@@ -296,11 +309,11 @@ impl Model {
         request
     }
 
-    /// How many records the open tail may deliver now.
-    pub fn remaining_tail_capacity(&self) -> usize {
+    /// How many records the tail in a direction may deliver now.
+    pub fn remaining_tail_capacity(&self, direction: TailDirection) -> usize {
         match (&self.query, &self.records) {
             (Some(query), _) => query.remaining_sample_count(),
-            (None, Some(records)) => records.remaining_capacity(),
+            (None, Some(records)) => records.remaining_capacity(direction),
             (None, None) => 0,
         }
     }
@@ -319,6 +332,7 @@ impl Model {
     /// Whether the page for an empty cluster is shown.
     pub(crate) fn shows_welcome_page(&self) -> bool {
         self.screen == Screen::Cluster
+            && self.cluster.broker_page.is_none()
             && self.view.health.no_topics
             && self.view.rows.total == 0
             && self.cluster.list.filter.is_empty()

@@ -5,7 +5,8 @@ use crate::screen::Screen;
 use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_view::{
     ClusterView, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction, NewScramCredential,
-    PredictedCommandEffect, SqlQueryState, TailStart, TailUpdate, TopicSummary, TopicTailRequest,
+    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, TailDirection, TailUpdate, TopicSummary,
+    TopicTailRequest,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -42,7 +43,7 @@ pub enum Msg {
     ClusterSwitched(Arc<[CommandDoc]>),
     /// The response to [`Cmd::RequestTopics`].
     Topics(Vec<TopicSummary>),
-    /// Records of the open tail.
+    /// Records of an open tail.
     Tail(TailUpdate),
     /// The state of [`Cmd::RunSql`].
     Sql(SqlQueryState),
@@ -97,9 +98,11 @@ pub enum Cmd {
     /// Topics whose name contains this.
     RequestTopics(String),
     /// Open the records of a topic. [`super::update`] resolves it.
-    OpenRecords(String, TailStart),
-    /// Read records for the Records screen.
+    OpenRecords(TopicTailRequest),
+    /// Open a tail, in place of the one with its direction.
     Read(TopicTailRequest),
+    /// Write records to a file.
+    SaveRecords(SaveRecordsRequest),
     /// Run an SQL query continuously; `None`: stop it.
     RunSql(Option<String>),
     /// Send a query for a screen: a line of the command language that changes nothing.
@@ -116,10 +119,10 @@ pub enum Cmd {
     ListQueries,
     /// Read a saved query.
     OpenQuery(String),
-    /// Stop reading: the records are closed.
+    /// Close the tails of both directions.
     CloseTail,
-    /// Stop reading, and keep the records.
-    StopReading,
+    /// Close the tail of one direction.
+    StopReading(TailDirection),
     /// An action of the reader of a lesson.
     Lesson(LessonReaderAction),
     /// Put a text on the clipboard (OSC 52).

@@ -1,44 +1,71 @@
-//! The rows above the key bar: the newest message, and below it one row for the filter that is typed, the effect of a key, or the
-//! key that an audience sees.
+//! The rows above the key bar: the newest message, the steps of a failover, the key that an audience sees, and one row for the
+//! filter that is typed or the effect of a key.
 //!
 //! Invariant: they cover nothing, because the layout makes room for them ([`height`]).
 
-use crate::model::{Model, PendingKeyConfirm, PressedKeyLabel};
+use crate::model::{ClusterPane, Model, PendingKeyConfirm, PressedKeyLabel};
 use crate::numbers::format_count;
 use crate::overlays::palette::severity_color_and_glyph;
 use crate::pen::{Pen, styled, truncate_at_word_boundary, width};
+use crate::screen::Screen;
 use crate::text_input::draw_input;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
-use kafkarium_view::CommandEffectSeverity;
+use crate::update::kill_preview;
+use crate::widgets::failover_row;
+use kafkarium_view::{CommandEffectSeverity, FailoverSteps};
 use ratatui::layout::{Margin, Rect};
 use tui_input::Input;
 
 /// The width of the field for a filter.
 const FILTER_CELLS: u16 = 30;
+/// A lower terminal has no row for the steps of a failover.
+const FAILOVER_FROM_ROWS: u16 = 20;
 
 fn has_last_row(model: &Model) -> bool {
-    model.filter_input.is_some() || model.pending_confirm.is_some() || model.pressed_key.is_some()
+    model.filter_input.is_some() || model.pending_confirm.is_some() || kill_preview::is_shown(model)
+}
+
+/// The failover that the screen follows. A timeline with the focus gets its row back.
+fn failover(model: &Model) -> Option<&FailoverSteps> {
+    let is_cluster = model.screen == Screen::Cluster && model.cluster.pane != ClusterPane::Timeline;
+    let is_records = model.visible_records_screen().is_some_and(|records| !records.detail.is_expanded);
+    let is_shown = (is_cluster || is_records) && model.overlays.is_empty() && model.past.is_none() && !model.is_in_page;
+    model.view.health.failover.as_ref().filter(|_| is_shown && model.area.height >= FAILOVER_FROM_ROWS)
+}
+
+/// The rows below the message.
+fn single_rows(model: &Model) -> u16 {
+    [failover(model).is_some(), model.pressed_key.is_some(), has_last_row(model)].into_iter().map(u16::from).sum()
 }
 
 /// The rows that are needed on a terminal of this width.
 pub(crate) fn height(model: &Model, columns: u16) -> u16 {
-    model.toasts.last().map_or(0, |toast| toast.height(columns)) + u16::from(has_last_row(model))
+    model.toasts.last().map_or(0, |toast| toast.height(columns)) + single_rows(model)
 }
 
 pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, area: Rect) {
     pen.clear(area, ThemeBackgroundRole::Raised);
-    let toast_area = Rect { height: area.height - u16::from(has_last_row(model)), ..area };
+    let toast_area = Rect { height: area.height - single_rows(model), ..area };
     if let Some(toast) = model.toasts.last() {
         toast.draw(pen, toast_area, model.overlays.is_empty() && !model.is_typing());
     }
 
-    let row = Rect { y: toast_area.bottom(), height: 1, ..area }.inner(Margin::new(1, 0));
+    let mut row = Rect { y: toast_area.bottom(), height: 1, ..area }.inner(Margin::new(1, 0));
+    if let Some(steps) = failover(model) {
+        failover_row::draw(pen, row, steps, model.view.host.attached.is_some());
+        row.y += 1;
+    }
+    if let Some(pressed) = model.pressed_key {
+        draw_pressed_key(pen, pressed, row);
+        row.y += 1;
+    }
+
+    // While the user types, `K` is a letter.
+    let kill_effect = kill_preview::effect(model).filter(|_| !model.is_typing());
     if let Some(filter) = &model.filter_input {
         draw_filter(pen, model, &filter.input, row);
-    } else if let Some(pending) = &model.pending_confirm {
+    } else if let Some(pending) = model.pending_confirm.as_ref().or(kill_effect) {
         draw_preview(pen, pending, row);
-    } else if let Some(pressed) = model.pressed_key {
-        draw_pressed_key(pen, pressed, row);
     }
 }
 
@@ -66,7 +93,7 @@ fn draw_preview(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, row: Rect) {
 
     // Nothing has happened yet: the next press does it, unless it is refused.
     let (press, to) = if is_refused { ("", "") } else { ("press ", " to") };
-    let action = format!("{to} {}  ", pending.forecast.line);
+    let action = format!("{to} {}  ", format_action(&pending.forecast.line));
     let fits = width(press) + width(pending.key) + width(&action) + width(&effect) <= row.width;
     let head = [
         styled(if fits { press } else { "" }, theme.fg(ColorRole::Dim)),
@@ -87,6 +114,15 @@ fn draw_preview(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, row: Rect) {
     let undo = "  u undoes it";
     if pending.forecast.undo.is_some() && x + width(undo) <= row.right() {
         pen.draw_text(x, row.y, width(undo), undo, theme.fg(ColorRole::Dim));
+    }
+}
+
+/// A command as the end of `press K to …`. Those on the console's own clients do not begin with their verb.
+fn format_action(line: &str) -> String {
+    match Vec::from_iter(line.split(' '))[..] {
+        ["consume", verb @ ("kill" | "pause"), name] => format!("{verb} {name}"),
+        ["produce", name, "--kill"] => format!("kill {name}"),
+        _ => line.to_owned(),
     }
 }
 

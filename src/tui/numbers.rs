@@ -5,12 +5,15 @@
 //!
 //! Not here: widths and alignment.
 
+use jiff::ZonedDateTime;
 pub(crate) use kafkarium_base::format::{
     format_bytes_compact as format_bytes, format_duration_compact as format_duration, format_thousands as format_offset,
 };
 use kafkarium_base::format::{format_with_scaled_unit, inflect};
 use kafkarium_view::format_time_range;
 use kafkarium_view::{ClusterView, RecordAge, TimelineEvent};
+
+const DAY_MS: u64 = 86_400_000;
 
 /// An unknown value.
 pub(crate) const UNKNOWN: &str = "–";
@@ -57,7 +60,6 @@ pub(crate) fn format_bytes_narrow(value: u64) -> String {
 
 /// A span with days: `7 d`, `1 h 30 m`, `250 ms`.
 pub(crate) fn format_duration_with_days(ms: u64) -> String {
-    const DAY_MS: u64 = 86_400_000;
     if ms >= DAY_MS && ms.is_multiple_of(DAY_MS) {
         format!("{} d", ms / DAY_MS)
     } else if ms >= 3_600_000 && ms.is_multiple_of(3_600_000) {
@@ -93,17 +95,35 @@ pub(crate) fn format_round_duration(ms: u64) -> String {
     }
 }
 
-/// A time of day: `12:04:31.520`, with `decimals` digits (0 to 3) after the second.
-pub(crate) fn format_time_of_day(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String {
-    let local = (wall_ms + i64::from(utc_offset_s) * 1_000).rem_euclid(86_400_000);
-    let seconds = local / 1_000;
-    let ms = local % 1_000;
-    let mut text = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
+/// How long ago something was: `2.1 s`, `3 h 5 m`, `40 d`.
+pub(crate) fn format_age(ms: u64) -> String {
+    if ms < 2 * DAY_MS { format_duration(ms) } else { format!("{} d", format_count(ms / DAY_MS)) }
+}
+
+/// A local time of day: `12:04:31.520`, with `decimals` digits (0 to 3) after the second.
+fn format_time_of_day(time: &ZonedDateTime, decimals: usize) -> String {
+    let mut text = format!("{:02}:{:02}:{:02}", time.hour(), time.minute(), time.second());
     if decimals > 0 {
         text.push('.');
-        text.push_str(&format!("{ms:03}")[..decimals.min(3)]);
+        text.push_str(&format!("{:03}", time.millisecond())[..decimals.min(3)]);
     }
     text
+}
+
+/// The date of a local time and a blank; empty if it is the view's. It has the year unless it is a past day of the view's year.
+fn format_date_prefix(view: &ClusterView, time: &ZonedDateTime) -> String {
+    let today = view.time_zone.to_zoned(view.wall_ms).date();
+    match time.date() {
+        date if date == today => String::new(),
+        date if date < today && date.year() == today.year() => time.strftime("%m-%d ").to_string(),
+        date => format!("{date} "),
+    }
+}
+
+/// A local time, with its date unless that is the view's: `12-02 09:14:03.120`. `time::parse_time` reads it.
+pub(crate) fn format_date_and_time(view: &ClusterView, wall_ms: i64, decimals: usize) -> String {
+    let time = view.time_zone.to_zoned(wall_ms);
+    format_date_prefix(view, &time) + &format_time_of_day(&time, decimals)
 }
 
 /// `1 partition`, `3 partitions`.
@@ -122,7 +142,7 @@ pub(crate) fn format_cluster_time(view: &ClusterView, at_ms: u64, decimals: usiz
     }
     // The present continues while time is paused.
     let wall_ms = if at_ms == view.at_ms { view.wall_ms } else { view.to_wall_ms(at_ms) };
-    format_time_of_day(wall_ms, view.utc_offset_s, decimals)
+    format_date_and_time(view, wall_ms, decimals)
 }
 
 /// The time of an event, or the two observations from outside between which it happened.
@@ -130,11 +150,12 @@ pub(crate) fn format_event_time(view: &ClusterView, event: &TimelineEvent) -> St
     let Some(since_ms) = event.since_ms else {
         return match view.host.world {
             Some(_) => format_cluster_time(view, event.at_ms, 1),
-            None => format_time_of_day(view.to_wall_ms(event.at_ms), view.utc_offset_s, 1),
+            None => format_date_and_time(view, view.to_wall_ms(event.at_ms), 1),
         };
     };
-    let second = |at_ms| view.to_wall_ms(at_ms).div_euclid(1_000) + i64::from(view.utc_offset_s);
-    format_time_range(second(since_ms), second(event.at_ms))
+    let second = |at_ms| view.time_zone.local_seconds(view.to_wall_ms(at_ms));
+    let date = format_date_prefix(view, &view.time_zone.to_zoned(view.to_wall_ms(since_ms)));
+    date + &format_time_range(second(since_ms), second(event.at_ms))
 }
 
 #[cfg(test)]
@@ -167,9 +188,19 @@ mod tests {
     }
 
     #[test]
-    fn the_clock_wraps_at_midnight() {
-        assert_eq!(format_time_of_day(43_471_520, 0, 3), "12:04:31.520");
-        assert_eq!(format_time_of_day(-1, 0, 1), "23:59:59.9");
-        assert_eq!(format_time_of_day(0, 3_600, 0), "01:00:00");
+    fn a_time_is_local_has_the_date_of_another_day_and_is_read_back() {
+        let time_zone = kafkarium_view::LocalTimeZone(jiff::tz::TimeZone::posix("JST-9").expect("a zone"));
+        let epoch_ms = |text: &str| text.parse::<jiff::Timestamp>().expect("a timestamp").as_millisecond();
+        let view = ClusterView { wall_ms: epoch_ms("2026-12-30T16:00:00Z"), time_zone, ..ClusterView::default() };
+
+        for (time, shown) in [
+            ("2026-12-30T15:04:31.520Z", "00:04:31.520"),
+            ("2026-12-30T14:59:59.999Z", "12-30 23:59:59.999"),
+            ("2025-12-30T00:00:00Z", "2025-12-30 09:00:00.000"),
+            ("2027-01-01T00:00:00Z", "2027-01-01 09:00:00.000"),
+        ] {
+            assert_eq!(format_date_and_time(&view, epoch_ms(time), 3), shown);
+            assert_eq!(kafkarium_command::time::parse_time(shown, view.wall_ms, &view.time_zone), Ok(epoch_ms(time)));
+        }
     }
 }

@@ -60,6 +60,11 @@ pub(crate) fn truncate_middle(text: &str, cells: u16) -> Cow<'_, str> {
     truncate_keeping_suffix(text, cells, cells.saturating_sub(1) / 3)
 }
 
+/// As much of the beginning of a key or value as fits.
+pub(crate) fn truncate_data(text: &str, cells: u16) -> Cow<'_, str> {
+    truncate_keeping_suffix(text, cells, 0)
+}
+
 /// A partition's name, cut like a text, but with more of its end: topics often have the same prefix.
 pub(crate) fn truncate_partition_name(name: &str, cells: u16) -> Cow<'_, str> {
     truncate_keeping_suffix(name, cells, cells.saturating_sub(1) * 2 / 3)

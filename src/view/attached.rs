@@ -33,6 +33,10 @@ pub struct AttachedClusterStatus {
     pub is_controller_silent: bool,
     /// A request for data in view has no response yet.
     pub is_loading: bool,
+    /// The groups whose committed offsets were never requested.
+    pub unmeasured_groups: usize,
+    /// The groups whose committed offsets were requested too long ago to describe the present.
+    pub stale_groups: usize,
     /// Whether its node command can cut links.
     pub cuts_links: bool,
     /// What a rolling restart waits for: `broker 1 is missing from 12 ISRs, with a lag of 4,200`.

@@ -6,11 +6,13 @@
 //!
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
-use super::{ClusterView, LessonReaderAction, SqlQueryState, ViewRequest};
+use super::{
+    ClusterView, LessonReaderAction, SaveRecordsRequest, SqlQueryState, TailId, TailUpdate, TopicTailRequest,
+    ViewRequest,
+};
 use crate::command_history::ClusterCommandHistory;
 use kafkarium_client::sasl::NewScramCredential;
-use kafkarium_command::record_filter::RecordFilter;
-use kafkarium_command::{CommandDoc, ConsoleCommandOutcome, DisplayRecord, LineCompletion, ProduceFormInput, Reply};
+use kafkarium_command::{CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -82,11 +84,17 @@ pub trait ConsoleBackend {
     /// Starts reading a topic as a consumer without a group would.
     fn open_tail_reader(&mut self, request: &TopicTailRequest) -> TailId;
 
-    /// Records that arrived since the last call, at most `limit`.
+    /// The next records, at most `limit`, and the state of the tail. It reads only a little ahead of these calls.
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate;
 
     /// Ends a tail. Unknown ids are ignored.
     fn close_tail(&mut self, tail: TailId);
+
+    /// Writes records to a new file. The result arrives through [`ConsoleBackend::take_replies`]. `None`: no client can connect to
+    /// this cluster.
+    fn save_records(&mut self, _request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
+        None
+    }
 
     /// Runs a line of the command language that changes nothing (`pipelines enrich --records`, `acl list`), for a screen. The result arrives through
     /// [`ConsoleBackend::poll_read_only_reply`]. For hosts with a cluster.
@@ -188,59 +196,4 @@ pub struct TopicSummary {
     pub replicas: u32,
     /// Kafka's own (`__consumer_offsets`).
     pub internal: bool,
-}
-
-/// Where a tail begins.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum TailStart {
-    /// At the end: only new records.
-    #[default]
-    End,
-    /// At the oldest record.
-    Start,
-    /// This many records before the end of each partition.
-    Last(u32),
-    /// At an offset, or the first one kept after it.
-    Offset(i64),
-    /// At the first record of this timestamp or a later one, in milliseconds since 1970 UTC.
-    Time(i64),
-}
-
-impl TailStart {
-    /// Whether it reads all records from here on. Then none is skipped, however slowly it is polled.
-    pub fn reads_every_record(self) -> bool {
-        matches!(self, TailStart::Start | TailStart::Offset(_) | TailStart::Time(_))
-    }
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TopicTailRequest {
-    pub topic: String,
-    /// Where to begin.
-    pub from: TailStart,
-    /// The partitions to read; all if empty.
-    pub partitions: Vec<i32>,
-    /// The records to return.
-    pub query: RecordFilter,
-    /// The user waits for the oldest of the last records, so none is skipped.
-    pub is_paging: bool,
-}
-
-/// Identifies an open tail.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct TailId(pub u64);
-
-/// New records of a tail, and its state.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TailUpdate {
-    /// New records in the order of their arrival.
-    pub records: Vec<DisplayRecord>,
-    /// Why no records arrive: `orders-0 has no leader`. Empty if there is no problem.
-    pub problem: String,
-    /// Records that were skipped because they arrived faster than they were polled.
-    pub skipped: u64,
-    /// Records that were read since the last call, whether they match the query or not.
-    pub read: u64,
-    /// Offsets from there to the ends of the partitions: about as many records remain to be read.
-    pub left: u64,
 }

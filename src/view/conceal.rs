@@ -36,6 +36,8 @@ impl ClusterView {
         self.faults = Vec::new();
         self.link_faults = None;
         self.brokers.iter_mut().chain(&mut self.controllers).for_each(|card| card.faults.clear());
+        self.own_clients = Vec::new();
+        self.health.failover = None;
         self.health.diagnoses = Vec::new();
         self.health.lagging = Vec::new();
         self.health.throttled = None;

@@ -13,6 +13,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
+/// The index of each group in an order.
+pub type GroupRanks = std::collections::BTreeMap<Arc<str>, usize>;
+
 /// The data about groups that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupsViewParameters {
@@ -20,6 +23,12 @@ pub struct GroupsViewParameters {
     pub filter: String,
     /// Order by lag, the largest first, instead of by name.
     pub by_lag: bool,
+    /// Order them as the first screen does, and then by lag.
+    pub is_worst_first: bool,
+    /// An earlier order, which replaces any other.
+    pub ranks: Option<Arc<GroupRanks>>,
+    /// Return the order in [`GroupsScreenData::ranks`].
+    pub wants_ranks: bool,
     /// The last group of that order comes first.
     pub is_reversed: bool,
     /// Every transactional id is listed, and not only `row_count` of them.
@@ -44,6 +53,8 @@ pub struct GroupsScreenData {
     /// How many groups pass the filter.
     pub total: usize,
     pub known: usize,
+    /// The order of all groups, if it was requested.
+    pub ranks: Option<Arc<GroupRanks>>,
     /// Index of the group in detail.
     pub selected_index: usize,
     pub detail: Option<Box<GroupDetail>>,

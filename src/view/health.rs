@@ -13,6 +13,8 @@ use std::sync::Arc;
 pub struct HealthSummary {
     /// The broker that was lost last, if that still has effects or had some within the last half minute.
     pub last_outage: Option<OutageSummary>,
+    /// The steps of the last broker that failed, however long ago.
+    pub failover: Option<FailoverSteps>,
     /// Brokers that are back and catching up.
     pub catching_up: Vec<BrokerCatchUpView>,
     /// The worst partitions, a few of each severity except `Healthy`, worst first. Those without a leader differ in their candidates.
@@ -75,6 +77,23 @@ pub struct OutageSummary {
     pub back_at_ms: Option<u64>,
     /// Every leader that was elected since then was in sync.
     pub is_clean: bool,
+}
+
+/// What was observed of a broker's failure and its repair. Durations are in milliseconds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FailoverSteps {
+    pub broker: BrokerId,
+    /// How it failed.
+    pub state: BrokerState,
+    /// From the failure to its fencing; `None` if it was not fenced.
+    pub fenced_after_ms: Option<u64>,
+    /// Partitions of users that have a new leader because of it.
+    pub elected: u32,
+    pub is_started: bool,
+    /// From its start until all its replicas were in sync; `None` before that.
+    pub in_sync_after_ms: Option<u64>,
+    /// The highest sum of the lags of its replicas, in records.
+    pub missed_records: u64,
 }
 
 /// A broker that is back and catching up.

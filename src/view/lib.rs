@@ -42,6 +42,7 @@ mod recorded;
 mod rules;
 mod scene;
 mod sql;
+mod tail;
 mod topic_tree;
 mod topics;
 mod wall_clock;
@@ -59,17 +60,18 @@ pub use faults::{
     LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
 };
 pub use groups::{
-    FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView, GroupRebalance, GroupRow,
-    GroupState, GroupSummaries, GroupSummary, GroupsScreenData, GroupsViewParameters, OpenTransaction,
+    FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView, GroupRanks, GroupRebalance,
+    GroupRow, GroupState, GroupSummaries, GroupSummary, GroupsScreenData, GroupsViewParameters, OpenTransaction,
     RebalanceOutcome, RecordAge, STUCK_AFTER_MS, SharePartitionView, StaleLag, StuckGroup, TransactionRow,
     shorten_member_ids,
 };
 pub use health::{
-    BrokerCatchUpView, CommitBeyondLogEnd, DiskRecordLossView, GroupsWithoutCoordinator, HealthSummary,
+    BrokerCatchUpView, CommitBeyondLogEnd, DiskRecordLossView, FailoverSteps, GroupsWithoutCoordinator, HealthSummary,
     LONG_TRANSACTION_MS, LeaderCandidates, LongTransaction, LostRecords, OutageSummary, StaleLeader, ThrottledClient,
     UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 pub use kafkarium_client::sasl::NewScramCredential;
+pub use kafkarium_command::time::LocalTimeZone;
 pub use kafkarium_faults::{ActiveFault, FaultGlyphKind, FaultId, FaultKind};
 pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
@@ -99,10 +101,14 @@ pub use scene::{
     SceneRecordState, SceneTopicView,
 };
 pub use sql::{SqlCell, SqlQueryState, SqlResult};
+pub use tail::{
+    RecordFileFormat, SaveRecordsRequest, TailDirection, TailId, TailStart, TailTopicState, TailUpdate,
+    TopicTailRequest, TransactionMarker,
+};
 pub use topic_tree::{BrokerReplicaCounts, InternalTopicCounts, PartitionCount, TopicRowSummary, topics_to_expand};
 pub use topics::{
     AllTopicsTotals, PartitionCommittedOffsetsView, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
-    TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
+    TopicConfigSourceView, TopicDetail, TopicLag, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
 };
 pub use wall_clock::WallClockHistory;
 
@@ -128,6 +134,8 @@ pub struct ViewRequest {
     pub opened: Option<BTreeSet<Arc<str>>>,
     /// For [`PartitionRowOrder::Topic`]: topics that are not `opened` list their partitions as far as these rows allow.
     pub table_rows: usize,
+    /// For [`PartitionRowOrder::Topic`]: the internal topics have no row, unless they are in a worse state than those of users.
+    pub hides_internal: bool,
     /// The selected partition: the host returns its index ([`VisiblePartitionRows::selected_index`]), in the window or not.
     pub selected: Option<PartitionName>,
     /// Return the causes of this in [`ClusterView::explanation`].
@@ -164,6 +172,8 @@ pub struct ViewRequest {
     pub scene: Option<PartitionName>,
     /// Include the details of a link, and the effects of a command.
     pub faults: Option<FaultsScreenDataRequest>,
+    /// The zone in which times are shown.
+    pub time_zone: LocalTimeZone,
 }
 
 impl Default for ViewRequest {
@@ -175,6 +185,7 @@ impl Default for ViewRequest {
             sort: PartitionRowOrder::WorstFirst,
             opened: None,
             table_rows: 0,
+            hides_internal: false,
             group_summaries: None,
             selected: None,
             explain: None,
@@ -193,6 +204,7 @@ impl Default for ViewRequest {
             partition_detail: None,
             scene: None,
             faults: None,
+            time_zone: LocalTimeZone::UTC,
         }
     }
 }
@@ -221,8 +233,8 @@ pub struct ClusterView {
     pub wall_ms: i64,
     /// Converts earlier times: see [`ClusterView::to_wall_ms`].
     pub wall_clock: Arc<WallClockHistory>,
-    /// The offset of the user's time zone from UTC, in seconds. 0 if the host does not know it.
-    pub utc_offset_s: i32,
+    /// The zone of [`ViewRequest::time_zone`].
+    pub time_zone: LocalTimeZone,
     /// Which time this is.
     pub clock: ViewTimeMode,
     pub host: ClusterHostView,

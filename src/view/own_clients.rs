@@ -3,20 +3,28 @@
 use std::sync::Arc;
 
 /// A load, or a member of a group, that runs in the background.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OwnClient {
     /// Its name in commands. A load and a consumer may have the same one.
     pub name: Arc<str>,
     /// The group of a consumer; `None` for a load.
     pub group: Option<Arc<str>>,
+    /// The topics of a load.
+    pub topics: Vec<String>,
+    /// The acknowledged records of a load.
+    pub acked: u64,
+    /// Their rate, which the observer measures.
+    pub acked_per_s: u64,
+    /// Whether a load is paused. The pause of a consumer is a fault.
+    pub is_paused: bool,
 }
 
 impl OwnClient {
-    pub fn load(name: &str) -> OwnClient {
-        OwnClient { name: name.into(), group: None }
+    pub fn load(name: &str, topics: Vec<String>, acked: u64, is_paused: bool) -> OwnClient {
+        OwnClient { name: name.into(), topics, acked, is_paused, ..OwnClient::default() }
     }
 
     pub fn consumer(name: &str, group: &str) -> OwnClient {
-        OwnClient { name: name.into(), group: Some(group.into()) }
+        OwnClient { name: name.into(), group: Some(group.into()), ..OwnClient::default() }
     }
 }

@@ -97,12 +97,24 @@ pub struct TopicRow {
     pub rate_history: Vec<u64>,
     /// Bytes in the leaders' logs, if they are known.
     pub bytes: Option<u64>,
+    /// The offsets between the starts of its logs and their high watermarks, if all are known. Markers and compacted records count.
+    pub records: Option<u64>,
+    /// The lag of the group that is furthest behind; `None` if no group is known to read it.
+    pub lag: Option<TopicLag>,
     /// `cleanup.policy`.
     pub cleanup: String,
     /// How many settings are set on the topic itself.
     pub changed: u32,
     /// Whether the cluster returns its settings: if not, `min_isr`, `cleanup` and `changed` mean nothing.
     pub has_settings: bool,
+}
+
+/// The lag of a group in all partitions of a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TopicLag {
+    pub records: u64,
+    /// The group's offsets were reported too long ago to describe the present.
+    pub is_stale: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -149,7 +161,7 @@ pub enum TopicConfigSourceView {
 pub struct PartitionCommittedOffsetsView {
     /// The partition with its replicas.
     pub row: PartitionRow,
-    /// Groups with a committed offset in it, by name, each with that offset: it has read all records below. At most 100.
+    /// Groups with a committed offset in it, by name, each with that offset: it has read all records below.
     pub groups: Vec<(Arc<str>, i64)>,
 }
 

@@ -9,8 +9,8 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, DisplayRecord, ProduceOrStopCommand,
-    ProduceRecordsCommandArgs, Reply,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, DisplayRecord, LoadControlAction,
+    ProduceOrStopCommand, ProduceRecordsCommandArgs, Reply,
 };
 use kafkarium_view::ledger::Ledger;
 use serde_json::json;
@@ -49,6 +49,8 @@ pub trait WorkloadLauncher {
     fn start_load(&mut self, produce: &ProduceRecordsCommandArgs) -> bool;
     /// Ends the load with a name, or all. Returns a description of each.
     fn stop_loads(&mut self, name: Option<&str>) -> Vec<String>;
+    /// Pauses, resumes or kills a load; false if none with the name runs.
+    fn control_load(&mut self, name: &str, action: LoadControlAction) -> bool;
     /// Writes records and waits until they are acknowledged or given up.
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply;
     /// Starts a background consumer in a group; false if one of its name runs.
@@ -124,6 +126,18 @@ pub fn execute_produce(clients: &mut dyn WorkloadLauncher, command: &ProduceOrSt
                 json!({ "stopped": names }),
             ),
         },
+        ProduceOrStopCommand::Control { name, action } => {
+            if !clients.control_load(name, *action) {
+                return Reply::failed(format!("no load {name} runs"));
+            }
+
+            let done = match action {
+                LoadControlAction::Pause => "is paused",
+                LoadControlAction::Resume => "writes again",
+                LoadControlAction::Kill => "is dead",
+            };
+            Reply::success_with_data(format!("{name} {done}"), json!({ "load": name }))
+        }
         ProduceOrStopCommand::Records(produce) => {
             if let Err(reason) = produce.check_limits() {
                 return Reply::failed(reason);

@@ -19,6 +19,7 @@ pub mod load;
 pub mod one_shot;
 mod open_transaction;
 mod pacer;
+pub mod scan;
 mod share_member;
 pub mod source;
 

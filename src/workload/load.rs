@@ -12,8 +12,8 @@ use kafkarium_base::time::Instant;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
-use kafkarium_command::ProduceRecordsCommandArgs;
 use kafkarium_command::limits::RECORD_OVERHEAD_BYTES;
+use kafkarium_command::{LoadControlAction, ProduceRecordsCommandArgs};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
@@ -35,6 +35,7 @@ const DRAIN_TIMEOUT_MS: u64 = 3_000;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct BackgroundProducerStatus {
     pub is_running: bool,
+    pub is_paused: bool,
     /// Records sent.
     pub sent: u64,
     /// Of those, acknowledged.
@@ -65,6 +66,7 @@ pub struct LoadProducer {
     next_send_at: Instant,
     /// No more records from here on.
     stopped_at: Option<Instant>,
+    is_killed: bool,
     last_number: u64,
     /// The producer's record numbers, each with the load's number and the topic.
     in_flight: BTreeMap<u64, (u64, String)>,
@@ -113,6 +115,7 @@ impl LoadProducer {
             last_polled_at: now,
             next_send_at: now,
             stopped_at: None,
+            is_killed: false,
             last_number: 0,
             in_flight: BTreeMap::new(),
             missing_topics: BTreeMap::new(),
@@ -131,6 +134,15 @@ impl LoadProducer {
         self.status.is_running = false;
     }
 
+    /// Pauses, resumes or kills it. A kill takes effect when it is stopped.
+    pub fn control(&mut self, action: LoadControlAction) {
+        match action {
+            LoadControlAction::Pause => self.status.is_paused = true,
+            LoadControlAction::Resume => self.status.is_paused = false,
+            LoadControlAction::Kill => self.is_killed = true,
+        }
+    }
+
     /// Whether it writes to a topic and to no other.
     pub fn writes_only_to(&self, topic: &str) -> bool {
         self.source.topics().iter().all(|own| own == topic)
@@ -139,7 +151,7 @@ impl LoadProducer {
     /// Whether all records that it has sent are done, or it has waited long enough.
     pub fn is_done(&self, now: Instant) -> bool {
         self.stopped_at.is_some_and(|stopped_at| {
-            self.producer.pending_count() == 0 || now >= stopped_at.plus_millis(DRAIN_TIMEOUT_MS)
+            self.is_killed || self.producer.pending_count() == 0 || now >= stopped_at.plus_millis(DRAIN_TIMEOUT_MS)
         })
     }
 
@@ -155,6 +167,10 @@ impl LoadProducer {
         }
         let elapsed = now.duration_since(self.last_polled_at);
         self.last_polled_at = now;
+        if self.status.is_paused {
+            self.next_send_at = now + self.tick;
+            return;
+        }
         if self.last_number == 0 && now < self.start_deadline && positions < self.needed_positions {
             self.next_send_at = now.plus_millis(CHECK_INTERVAL_MS);
             return;

@@ -287,11 +287,7 @@ pub fn to_start_offset(from: ConsumeStartPosition, wall_ms: i64) -> StartOffset 
         ConsumeStartPosition::Latest => StartOffset::Latest,
         ConsumeStartPosition::Offset(offset) => StartOffset::Offset(offset),
         ConsumeStartPosition::Last(count) => StartOffset::LastRecords(count),
-        ConsumeStartPosition::Ago(ago) => {
-            // Negative timestamps have other meanings in Kafka's protocol.
-            StartOffset::Timestamp(wall_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0))
-        }
-        ConsumeStartPosition::Timestamp(moment) => StartOffset::Timestamp(moment),
+        ConsumeStartPosition::Time(time) => StartOffset::Timestamp(time.to_epoch_ms_in_utc(wall_ms)),
     }
 }
 
@@ -461,6 +457,7 @@ pub fn to_display_record(read: &ConsumerRecord) -> DisplayRecord {
         headers: read.record.headers.iter().map(header).collect(),
         leader_epoch: read.leader_epoch,
         original: (!is_text).then(|| Box::new(copy_record_bytes(read))),
+        ..DisplayRecord::default()
     }
 }
 

@@ -18,7 +18,7 @@ const BEGIN_SYNC_UPDATE: &[u8] = b"\x1b[?2026h";
 const END_SYNC_UPDATE: &[u8] = b"\x1b[?2026l";
 
 /// The timeout on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A terminal with a console in it.
 pub(crate) struct PtyTerminal {
@@ -111,6 +111,11 @@ impl PtyTerminal {
         self.screen.screen_mut().set_size(nonzero(rows), nonzero(columns));
         self.size = (columns, rows);
         self.pty.resize(Size::new(rows, columns)).expect("a terminal of another size");
+    }
+
+    #[allow(dead_code, reason = "a benchmark reads the memory of the process")]
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.id()
     }
 
     pub(crate) fn signal(&self, signal: rustix::process::Signal) {

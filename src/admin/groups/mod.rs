@@ -4,10 +4,13 @@
 
 mod describe;
 mod description;
+mod lags;
 pub mod offsets;
 mod reset;
 mod share_groups;
 pub mod topic_lock;
+
+pub use lags::with_members_and_lag;
 
 use super::{
     AdminError, Transport, check_error, fetch_metadata, from_wire_broker_id, send_request, str_bytes, with_retries,
@@ -91,47 +94,6 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
         ));
     }
     Ok(Reply::success_with_data(text, data))
-}
-
-/// The sum of the lags in the partitions of `group describe`. It is only a lower bound if the end of a partition is unknown.
-fn format_total_lag(partitions: &[Value]) -> String {
-    let known = partitions.iter().filter_map(|partition| partition["lag"].as_u64()).reduce(u64::saturating_add);
-    let is_unknown = |partition: &Value| !partition["committed"].is_null() && partition["end"].is_null();
-    match (known, partitions.iter().any(is_unknown)) {
-        (None | Some(0), true) => "unknown".to_owned(),
-        (Some(lag), true) => format!("≥{lag}"),
-        (Some(lag), false) => lag.to_string(),
-        (None, false) => PLACEHOLDER.to_owned(),
-    }
-}
-
-/// Adds the members and the lag to the table of `group list`, for people. Each group takes several requests.
-pub fn with_members_and_lag(list: Reply, transport: &mut dyn Transport) -> Reply {
-    /// The later groups get placeholders.
-    const DESCRIBED_MAX: usize = 50;
-    let Reply::Done { text, data: Value::Array(groups) } = &list else { return list };
-    if groups.is_empty() {
-        return list;
-    }
-    let mut lines = text.lines();
-    let heading = lines.next().unwrap_or_default();
-    let row = |((index, group), line): ((usize, &Value), &str)| {
-        let name = group["group"].as_str().filter(|_| index < DESCRIBED_MAX);
-        let described = match name.map(|name| describe::describe(name, transport)) {
-            Some(Ok(Reply::Done { data, .. })) => data,
-            _ => Value::Null,
-        };
-        let members = described["members"].as_array().map(|members| members.len() as u64);
-        let members = members.map_or_else(|| PLACEHOLDER.to_owned(), |members| members.to_string());
-        let partitions = described["partitions"].as_array().map_or(&[][..], Vec::as_slice);
-        vec![line.to_owned(), members, format_total_lag(partitions)]
-    };
-    let rows: Vec<_> = groups.iter().enumerate().zip(&mut lines).map(row).collect();
-    let table = format_table(&[heading, "MEMBERS", "LAG"], &rows);
-    Reply::success_with_data(
-        [table.as_str()].into_iter().chain(lines).collect::<Vec<_>>().join("\n"),
-        Value::Array(groups.clone()),
-    )
 }
 
 pub(crate) fn find_coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {

@@ -13,6 +13,7 @@ use kafkarium_base::format::{format_counted_noun, format_table};
 use kafkarium_base::groups::SHARE_GROUP_TYPE;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
+use kafkarium_command::time::TimeArg;
 use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
@@ -34,7 +35,8 @@ pub(super) fn reset_topic(
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    reset(group, execute, transport, |before, transport| {
+    let notice = assumed_zone_notice(to, transport);
+    reset(group, execute, notice, transport, |before, transport| {
         let found = match partition {
             Some(number) => topics::select_partition(topics::fetch_current_topic(topic, transport)?, number)?,
             None => topics::fetch_topic_or_partition(topic, transport)?.0,
@@ -53,7 +55,8 @@ pub(super) fn reset_topic(
 
 /// Shows the new offsets of a group without members in every topic with committed offsets, and commits them if `execute` is set.
 pub fn reset_all_topics(group: &str, to: ResetPosition, execute: bool, transport: &mut dyn Transport) -> Reply {
-    let reply = reset(group, execute, transport, |before, transport| {
+    let notice = assumed_zone_notice(to, transport);
+    let reply = reset(group, execute, notice, transport, |before, transport| {
         let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
         if names.is_empty() {
             return Err(AdminError::new(format!("{group} has committed no offsets: name a topic")));
@@ -77,14 +80,21 @@ pub fn reset_to_offsets(
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Reply {
-    reset(group, execute, transport, |_, transport| clamp_to_logs(offsets, transport))
+    reset(group, execute, None, transport, |_, transport| clamp_to_logs(offsets, transport))
         .unwrap_or_else(|error| error.into_reply(transport))
 }
 
-/// Resets a group to the offsets that `new_offsets` computes from its present ones.
+/// The sentence that names the zone of a time that was given without one.
+fn assumed_zone_notice(to: ResetPosition, transport: &mut dyn Transport) -> Option<String> {
+    let ResetPosition::Log(position) = to else { return None };
+    position.time()?.assumed_zone_notice(transport.wall_ms()?)
+}
+
+/// Resets a group to the offsets that `new_offsets` computes from its present ones. The reply has `notice` below its table.
 fn reset(
     group: &str,
     execute: bool,
+    notice: Option<String>,
     transport: &mut dyn Transport,
     new_offsets: impl Fn(&OffsetsByPartition, &mut dyn Transport) -> Result<OffsetsByPartition, AdminError>,
 ) -> Result<Reply, AdminError> {
@@ -102,7 +112,7 @@ fn reset(
             alter_group_offsets(group, is_share, &after, coordinator, transport)
         })?;
     }
-    Ok(offset_reset_reply(group, &before, &after, execute))
+    Ok(offset_reset_reply(group, &before, &after, execute, notice))
 }
 
 /// The new offset of each partition of a topic. `+N` leaves out those without a committed offset.
@@ -202,14 +212,21 @@ fn require_no_members(name: &str, coordinator: BrokerId, transport: &mut dyn Tra
 }
 
 /// The offsets of a group before and after a reset.
-fn offset_reset_reply(name: &str, before: &OffsetsByPartition, after: &OffsetsByPartition, execute: bool) -> Reply {
+fn offset_reset_reply(
+    name: &str,
+    before: &OffsetsByPartition,
+    after: &OffsetsByPartition,
+    execute: bool,
+    notice: Option<String>,
+) -> Reply {
     let render = |offset: Option<&i64>| offset.map_or_else(|| PLACEHOLDER.to_owned(), ToString::to_string);
     let row = |(at, offset): (&(String, i32), &i64)| {
         vec![format!("{}-{}", at.0, at.1), render(before.get(at)), offset.to_string()]
     };
     let rows: Vec<Vec<String>> = after.iter().map(row).collect();
     let last = if execute { "Committed." } else { "Nothing has changed: --execute does it." };
-    let text = format!("{}\n{last}", format_table(&["PARTITION", "BEFORE", "AFTER"], &rows));
+    let notice = notice.map(|notice| format!("{notice}\n")).unwrap_or_default();
+    let text = format!("{}\n{notice}{last}", format_table(&["PARTITION", "BEFORE", "AFTER"], &rows));
     let partition = |(at, offset): (&(String, i32), &i64)| json!({"topic": at.0, "partition": at.1, "before": before.get(at), "after": offset});
     let partitions: Vec<Value> = after.iter().map(partition).collect();
     Reply::success_with_data(text, json!({"group": name, "executed": execute, "partitions": partitions}))
@@ -233,12 +250,9 @@ fn resolve_log_position(
             last_starts.insert(number, last_records::find_start_offset(source, *start..*end, count, transport)?);
         }
     }
-    let timestamp_ms = match to {
-        ConsumeStartPosition::Timestamp(at_ms) => Some(at_ms),
-        ConsumeStartPosition::Ago(ago) => transport
-            .wall_ms()
-            .map(|now_ms| now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0)),
-        _ => None,
+    let timestamp_ms = match to.time() {
+        Some(TimeArg::Timestamp(at_ms)) => Some(at_ms),
+        time => time.zip(transport.wall_ms()).map(|(time, now_ms)| time.to_epoch_ms_in_utc(now_ms)),
     };
     let at_timestamp = timestamp_ms.map(|at_ms| topics::list_offsets(topic, at_ms, transport)).unwrap_or_default();
     let target = |(part, end): (i32, i64)| {
@@ -248,7 +262,7 @@ fn resolve_log_position(
             ConsumeStartPosition::Latest => end,
             ConsumeStartPosition::Offset(offset) => offset,
             ConsumeStartPosition::Last(_) => *last_starts.get(&part)?,
-            ConsumeStartPosition::Ago(_) | ConsumeStartPosition::Timestamp(_) => {
+            ConsumeStartPosition::Time(_) => {
                 match at_timestamp.get(&part).copied()? {
                     // No record is that late.
                     ..0 => end,

@@ -27,6 +27,7 @@ use kafkarium_client::copying::{CopyCheckpoint, PartitionCopySpec, TopicCopier};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
 use kafkarium_command::record_filter::{self, RecordFilter};
+use kafkarium_command::time::LocalTimeZone;
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_net::wall_ms;
 use kafkarium_tasks::transfer::CopyOrResendOutcome;
@@ -116,7 +117,7 @@ pub(crate) struct CopyArgs {
 /// Parses a time; offsets are rejected.
 fn parse_time(text: &str) -> Result<ConsumeStartPosition, String> {
     match text.parse()? {
-        from @ (ConsumeStartPosition::Ago(_) | ConsumeStartPosition::Timestamp(_)) => Ok(from),
+        from @ ConsumeStartPosition::Time(_) => Ok(from),
         _ => Err(format!("`{text}` is not a time: write 1h (an hour ago) or 2026-01-31T12:00:00Z")),
     }
 }
@@ -143,7 +144,11 @@ impl CopyArgs {
 
     fn run_once(&self) -> CliResult {
         let text = self.condition.as_deref().unwrap_or_default();
-        let filter = record_filter::parse_record_filter(text, wall_ms(), 0).map_err(CliError::usage)?;
+        let filter =
+            record_filter::parse_record_filter(text, wall_ms(), &LocalTimeZone::UTC).map_err(CliError::usage)?;
+        let positions = [Some(self.since), self.until].into_iter().flatten();
+        output::print_assumed_zone(positions.filter_map(ConsumeStartPosition::time).chain(filter.times()));
+
         let clusters = SourceAndTargetClusters {
             from: ConnectionArgs::from_name_or_address(&self.from, self.from_config.as_ref(), self.insecure)?,
             to: ConnectionArgs::from_name_or_address(&self.to, self.to_config.as_ref(), self.insecure)?,

@@ -263,13 +263,7 @@ fn fetch_offset_ranges(
             open.join(", ")
         ));
     }
-    let moment = |from: ConsumeStartPosition| match from {
-        ConsumeStartPosition::Timestamp(at_ms) => Some(at_ms),
-        ConsumeStartPosition::Ago(ago) => {
-            Some(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0))
-        }
-        _ => None,
-    };
+    let moment = |from: ConsumeStartPosition| from.time().map(|time| time.to_epoch_ms_in_utc(wall_ms()));
     let at = |position: ConsumeStartPosition| match position {
         ConsumeStartPosition::Last(count) => {
             let offsets = topic_copy::last_records_start_offsets(names, count, &mut from.open_retrying_transport()?);

@@ -93,7 +93,7 @@ impl Consumer {
 }
 
 /// The batches of a response whose records a consumer gets.
-pub(super) fn visible_batches(part: &FetchReplyPartition, read_committed: bool) -> impl Iterator<Item = &Batch> {
+pub fn visible_batches(part: &FetchReplyPartition, read_committed: bool) -> impl Iterator<Item = &Batch> {
     let mut aborted: Vec<_> = part.aborted.iter().flatten().filter(|_| read_committed).collect();
     aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
     let mut hidden: BTreeSet<i64> = BTreeSet::new();

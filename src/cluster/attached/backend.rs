@@ -18,8 +18,8 @@ use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQu
 use kafkarium_view::cluster_api::ClusterApi;
 use kafkarium_view::{
     ClusterView, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential, PredictedCommandEffect,
-    SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel,
-    ViewRequest, ViewTimeMode,
+    SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -212,6 +212,10 @@ impl ConsoleBackend for AttachedBackend {
 
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
         self.cluster.inner.workload.poll_tail(tail, limit)
+    }
+
+    fn save_records(&mut self, request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
+        Some(self.requests.save_records(&self.cluster.inner.workload, request))
     }
 
     fn close_tail(&mut self, tail: TailId) {

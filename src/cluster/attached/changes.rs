@@ -117,7 +117,7 @@ fn changes_without_throttle(command: &Command) -> Vec<Change> {
         Command::Acl(_)
         | Command::Quota(QuotaCommand::List)
         | Command::User(UserLoginFaultCommand::Scram(ScramUserCommand::List))
-        | Command::Broker(BrokerCommand::List | BrokerCommand::Metrics)
+        | Command::Broker(BrokerCommand::List | BrokerCommand::Metrics | BrokerCommand::Describe { .. })
         | Command::Reassign(ReassignCommand::List)
         | Command::Quorum(QuorumCommand::Describe)
         | Command::ClientFault(ClientFaultCommand::Requests { .. })
@@ -219,7 +219,7 @@ fn transaction_changes(command: &TransactionCommand) -> Vec<Change> {
 
 fn produce_changes(command: &ProduceOrStopCommand) -> Vec<Change> {
     match command {
-        ProduceOrStopCommand::Stop { .. } => vec![Change::OwnClients],
+        ProduceOrStopCommand::Stop { .. } | ProduceOrStopCommand::Control { .. } => vec![Change::OwnClients],
         ProduceOrStopCommand::Records(produce) if kafkarium_view::is_internal(&produce.topic) => {
             vec![Change::Shared("an internal topic")]
         }

@@ -188,7 +188,9 @@ impl AttachedCluster {
         match command {
             command if is_node_fault(command) => self.execute_node_fault(command),
             Command::Status { why: true } => self.status_with_diagnosis(None).1,
-            Command::Status { why: false } | Command::Broker(_) => status::cluster_status(self).1,
+            Command::Status { why: false } | Command::Broker(BrokerCommand::List | BrokerCommand::Metrics) => {
+                status::cluster_status(self).1
+            }
             Command::Wait { predicate, within } => {
                 self.with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within))
             }

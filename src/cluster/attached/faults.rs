@@ -264,6 +264,10 @@ impl AttachedCluster {
     pub(super) fn execute_node_fault(&self, command: &Command) -> Reply {
         let result = match command {
             Command::Heal => self.heal(),
+            // Loads are not among the commands that can be undone here.
+            Command::Undo { fault } if *fault == [Command::LAST_FAULT] => {
+                return self.execute_node_fault(&Command::Undo { fault: Vec::new() });
+            }
             Command::Undo { fault } if fault.is_empty() && self.cancel_restart() => {
                 return Reply::success("The restart is cancelled: it stops no further broker.");
             }

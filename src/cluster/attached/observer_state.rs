@@ -31,8 +31,8 @@ use std::sync::Arc;
 
 /// The view is old after this long without any response, in milliseconds.
 pub(super) const STALE_MS: u64 = 8_000;
-/// At most this many groups are checked for the users of a topic.
-const GROUPS_MAX: usize = 100;
+/// At most this many partitions are polled to count the records of the topics in view.
+const COUNTED_PARTITIONS_MAX: usize = 1_000;
 /// At most this many partitions are polled because a lesson has created them.
 const LESSON_PARTITIONS_MAX: usize = 300;
 
@@ -72,6 +72,8 @@ pub(super) struct AttachedClusterPollStatus {
     refused_log_ends: BTreeSet<(PartitionId, BrokerId)>,
     /// Topics in view whose log sizes are not known.
     unsized_topics: BTreeSet<String>,
+    /// The records of each topic in view whose offsets are all known.
+    record_counts: BTreeMap<String, u64>,
     /// How many requests were sent.
     pub(super) request_count: u64,
     /// Every broker in the metadata has answered once, or counts as silent.
@@ -128,8 +130,6 @@ pub(super) struct AttachedObserverState {
     pub(super) polls_everything: bool,
     /// All groups are requested until then: the user may delete what they use.
     pub(super) all_groups_until_ms: u64,
-    /// The group that the previewed command changes: it is polled, however many others there are.
-    pub(super) previewed_group: Option<Arc<str>>,
     /// Everything in view has to be requested at once.
     pub(super) needs_refresh: bool,
     /// Predicates that callers wait for: their data is requested, in view or not.
@@ -145,7 +145,6 @@ pub(super) fn build_observer_config(name: &str, bootstrap_servers: String) -> Ob
         bootstrap_servers,
         can: capabilities,
         quit_loses: None,
-        utc_offset_s: 0,
         // The settings that a broker returns replace these.
         cluster: ClusterConfig::for_timing(Timing::Kafka, "", 1),
         brokers: Vec::new(),
@@ -168,7 +167,6 @@ impl AttachedObserverState {
             shows_topic_rates: false,
             polls_everything: false,
             all_groups_until_ms: 0,
-            previewed_group: None,
             needs_refresh: false,
             predicates: Vec::new(),
             last_predicate_id: 0,
@@ -277,6 +275,18 @@ impl AttachedObserverState {
             coverage.addresses = remote.nodes.iter().map(address).collect();
             coverage.knows_start_offsets = remote.knows_start_offsets();
         }
+        let is_current = |id: PartitionId| {
+            let is_polled = scope.partitions.binary_search(&id).is_ok() && !coverage.outdated_partitions.contains(&id);
+            is_polled && !poller.is_high_watermark_outdated(id, now_ms)
+        };
+        let record_count = |name: &String| Some((name.clone(), remote.count_records(name, is_current)?));
+        coverage.record_counts = self.scope.topics.iter().filter_map(record_count).collect();
+
+        let offsets_times = remote.groups.values().flatten().filter(|(_, group)| poller.can_fetch_offsets(group.kind));
+        let offsets_times = offsets_times.map(|(_, group)| group.offsets_ms);
+        coverage.attached.unmeasured_groups = offsets_times.filter(Option::is_none).count();
+        coverage.attached.stale_groups =
+            coverage.groups_with_offsets.iter().filter(|name| self.observer.stale_group_lag(name).is_some()).count();
         coverage.unsized_topics =
             self.scope.topics.iter().filter(|name| !remote.knows_log_sizes(name)).cloned().collect();
     }
@@ -310,12 +320,7 @@ impl AttachedObserverState {
         }
         let mut partitions = self.observer.partitions_to_poll();
         if now_ms < self.all_groups_until_ms {
-            let mut names = self.observer.group_names(GROUPS_MAX);
-            if let Some(name) = self.previewed_group.as_ref().filter(|name| !names.contains(name)) {
-                names.push(Arc::clone(name));
-                names.sort();
-            }
-            self.scope.groups = Some(names);
+            self.scope.groups = Some(self.observer.group_names(usize::MAX));
             self.scope.transactions = true;
         }
         partitions.extend(
@@ -325,6 +330,7 @@ impl AttachedObserverState {
         // A lesson asks for the log ends of a broker that it has killed, also in a cluster that is too large to poll as a whole.
         partitions
             .extend(self.change_log.created_partitions(self.observer.metadata_image()).take(LESSON_PARTITIONS_MAX));
+        partitions.extend(self.partitions_of_topics_in_view());
         partitions.sort();
         partitions.dedup();
         let mut groups = self.scope.groups.clone();
@@ -353,6 +359,19 @@ impl AttachedObserverState {
         }
     }
 
+    /// The partitions of as many topics in view as fit into [`COUNTED_PARTITIONS_MAX`], the selected one first.
+    fn partitions_of_topics_in_view(&self) -> Vec<PartitionId> {
+        let image = self.observer.metadata_image();
+        let mut ids = Vec::new();
+        for name in &self.scope.topics {
+            let Some((id, topic)) = image.topic_ids.get(name).zip(image.topic_by_name(name)) else { continue };
+            if ids.len() + topic.partitions.len() <= COUNTED_PARTITIONS_MAX {
+                ids.extend(topic.partitions.keys().map(|number| PartitionId::new(*id, *number)));
+            }
+        }
+        ids
+    }
+
     /// The recording up to now.
     pub(super) fn build_recording(&self) -> ClusterStateRecording {
         self.recorder.to_recording(&self.observer)
@@ -369,6 +388,9 @@ impl AttachedObserverState {
         if is_present {
             self.record_data_in_view(request, &view);
             self.mask_outdated_offsets(&mut view);
+            for row in view.topics.iter_mut().flat_map(|topics| &mut topics.rows) {
+                row.records = self.coverage.record_counts.get(&*row.name).copied();
+            }
         }
         let summaries = view.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows).map(|group| &mut group.row);
         self.mask_unknown_group_values(
@@ -411,7 +433,7 @@ impl AttachedObserverState {
             // Sorted by name: a new order in the view is no reason to ask again.
             names.into_iter().collect()
         });
-        let groups = groups.or_else(|| request.pipelines.map(|_| self.observer.group_names(GROUPS_MAX)));
+        let groups = groups.or_else(|| request.pipelines.map(|_| self.observer.group_names(usize::MAX)));
         let worst =
             view.group_summaries.as_ref().map(|groups| groups.rows.iter().map(|group| Arc::clone(&group.row.name)));
         let groups = match (groups, worst) {

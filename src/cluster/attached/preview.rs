@@ -5,6 +5,7 @@
 
 use super::handle::AttachedCluster;
 use super::observer_state::AttachedObserverState;
+use kafkarium_command::time::TimeArg;
 use kafkarium_command::values::{ConsumeStartPosition, ResetPosition};
 use kafkarium_command::{
     AclCommand, BrokerSelector, Command, ConfigResourceArg, ElectCommand, GroupCommand, PartitionArg, QuotaCommand,
@@ -229,8 +230,10 @@ fn format_reset_flag(to: &ResetPosition) -> String {
         ConsumeStartPosition::Latest => "--to-latest".to_owned(),
         ConsumeStartPosition::Offset(offset) => format!("--to-offset {offset}"),
         ConsumeStartPosition::Last(records) => format!("--to-latest, then --shift-by -{records}"),
-        ConsumeStartPosition::Ago(span) => format!("--by-duration PT{}S", span.as_secs()),
-        ConsumeStartPosition::Timestamp(_) => format!("--to-datetime {to}"),
+        ConsumeStartPosition::Time(TimeArg::Ago(span)) => format!("--by-duration PT{}S", span.as_secs()),
+        ConsumeStartPosition::Time(time) => {
+            format!("--to-datetime {}", TimeArg::Timestamp(time.to_epoch_ms_in_utc(kafkarium_net::wall_ms())))
+        }
     }
 }
 
@@ -252,6 +255,7 @@ impl AttachedObserverState {
                 "Other groups may read it: Describe on the cluster shows all"
             }
             () if !self.coverage.knows_groups => "Its consumer groups are not known yet",
+            () if self.coverage.attached.unmeasured_groups > 0 => "Not all consumer groups have been checked yet",
             () => return None,
         };
         Some(text.to_owned())
@@ -269,12 +273,6 @@ impl AttachedCluster {
         // Groups are requested from now on, and are not known yet.
         observed.coverage.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
         observed.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
-        observed.previewed_group = match command {
-            Command::Group(GroupCommand::Delete { name } | GroupCommand::Reset { name, .. }) => {
-                Some(name.as_str().into())
-            }
-            _ => None,
-        };
         Some(preview)
     }
 }
@@ -309,7 +307,6 @@ mod tests {
             bootstrap_servers: String::new(),
             can: Default::default(),
             quit_loses: None,
-            utc_offset_s: 0,
             cluster: kafkarium_command::timeouts::kafka_default_config(),
             brokers: Vec::new(),
         };

@@ -233,7 +233,6 @@ impl PollerHarness {
             bootstrap_servers: "kafka:9001".to_owned(),
             can: Default::default(),
             quit_loses: None,
-            utc_offset_s: 0,
             cluster: kafka_default_config(),
             brokers: Vec::new(),
         };

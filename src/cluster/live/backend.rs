@@ -15,8 +15,8 @@ use kafkarium_tasks::console::{ConsoleClientTasks, SIM_ONLY_COMMANDS, StartSqlQu
 use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::{
     ClusterView, ConsoleBackend, ConsoleCommandReply, LessonReaderAction, LessonView, NewScramCredential,
-    PredictedCommandEffect, SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary, TopicTailRequest,
-    ViewChangeLevel, ViewRequest, ViewTimeMode,
+    PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId, TailId, TailUpdate, TopicSummary,
+    TopicTailRequest, ViewChangeLevel, ViewRequest, ViewTimeMode,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -257,6 +257,10 @@ impl ConsoleBackend for LiveBackend {
 
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
         self.cluster.inner.workload.poll_tail(tail, limit)
+    }
+
+    fn save_records(&mut self, request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
+        Some(self.requests.save_records(&self.cluster.inner.workload, request))
     }
 
     fn close_tail(&mut self, tail: TailId) {

@@ -382,7 +382,6 @@ mod tests {
                 bootstrap_servers: String::new(),
                 can: HostCapabilities::default(),
                 quit_loses: None,
-                utc_offset_s: 0,
                 cluster: ClusterConfig::for_timing(Timing::Lab, "a cluster", 1),
                 brokers: Vec::new(),
             };

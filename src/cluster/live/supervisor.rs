@@ -875,7 +875,6 @@ fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> Observed
         bootstrap_servers: String::new(),
         can: capabilities,
         quit_loses,
-        utc_offset_s: 0,
         cluster: config.clone(),
         brokers: Vec::new(),
     }

@@ -18,8 +18,8 @@ use kafkarium_view::command_history::ClusterCommandHistory;
 use kafkarium_view::lesson_model::Lesson;
 use kafkarium_view::{
     ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction,
-    LessonView, NewScramCredential, PredictedCommandEffect, SqlQueryState, SubmittedCommandId, TailId, TailUpdate,
-    TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest,
+    LessonView, NewScramCredential, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, SubmittedCommandId,
+    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewChangeLevel, ViewRequest,
 };
 use serde_json::Value;
 use std::hash::{BuildHasher, RandomState};
@@ -337,6 +337,10 @@ impl<P: ConsoleBackend, L: LessonSimRunner> ConsoleBackend for LessonBackend<P, 
 
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
         self.active_backend_mut().poll_tail(tail, limit)
+    }
+
+    fn save_records(&mut self, request: &SaveRecordsRequest) -> Option<SubmittedCommandId> {
+        self.active_backend_mut().save_records(request)
     }
 
     fn close_tail(&mut self, tail: TailId) {

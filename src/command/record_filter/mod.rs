@@ -15,12 +15,13 @@ mod parse;
 
 use super::decimal::Decimal;
 use crate::DisplayRecord;
+use crate::time::TimeArg;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::HashMap;
 use std::convert::identity;
 
-pub use parse::{parse_record_filter, parse_time};
+pub use parse::parse_record_filter;
 
 /// A condition on records; the default is true of every record.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -75,6 +76,8 @@ enum FilterOperand {
     Null,
     Text(String),
     Number(Decimal),
+    /// Milliseconds since 1970 UTC, and how they were typed.
+    Time(i64, Option<TimeArg>),
 }
 
 /// The value of a record at the part that a test names.
@@ -89,6 +92,14 @@ impl RecordFilter {
     /// Whether every record matches the filter.
     pub fn is_match_all(&self) -> bool {
         self.alternatives.is_empty()
+    }
+
+    /// Its times, as they were typed.
+    pub fn times(&self) -> impl Iterator<Item = TimeArg> {
+        self.alternatives.iter().flatten().filter_map(|clause| match clause.operand {
+            FilterOperand::Time(_, time) => time,
+            _ => None,
+        })
     }
 
     /// Whether a record matches the filter.
@@ -146,6 +157,7 @@ impl RecordFilterClause {
             (found, operand, operator) => {
                 let order = match (found.to_number(), operand) {
                     (Some(number), FilterOperand::Number(operand)) => number.compare(operand),
+                    (Some(number), FilterOperand::Time(epoch_ms, _)) => number.compare(&(*epoch_ms).into()),
                     (_, operand) => found.to_text().cmp(&operand.to_text()),
                 };
                 operator.accepts_ordering(order)
@@ -192,6 +204,7 @@ impl FilterOperand {
             FilterOperand::Null => "null".to_owned(),
             FilterOperand::Text(text) => text.clone(),
             FilterOperand::Number(number) => number.to_string(),
+            FilterOperand::Time(epoch_ms, _) => epoch_ms.to_string(),
         }
     }
 }
@@ -274,6 +287,7 @@ fn compact_json(json: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::time::LocalTimeZone;
 
     fn record() -> DisplayRecord {
         DisplayRecord {
@@ -292,7 +306,7 @@ mod tests {
     }
 
     fn holds(text: &str) -> bool {
-        parse_record_filter(text, 1_600_000, 0).expect(text).matches(&record())
+        parse_record_filter(text, 1_600_000, &LocalTimeZone::UTC).expect(text).matches(&record())
     }
 
     #[test]
@@ -314,6 +328,7 @@ mod tests {
             "offset >= 12844 and offset < 12,845",
             "time > -11m and time < -9m",
             "time >= 00:16:40",
+            "time > 11m ago and time < 1970-01-01 00:17",
             "key = us or key ~ eu",
             "not value.status = open",
             "not value.nothing = 1",
@@ -346,8 +361,8 @@ mod tests {
             assert!(!holds(text), "{text}");
         }
         let tombstone = DisplayRecord { value: None, ..record() };
-        assert!(parse_record_filter("value = null", 0, 0).expect("a query").matches(&tombstone));
-        assert!(!parse_record_filter("value ~ a", 0, 0).expect("a query").matches(&tombstone));
+        assert!(parse_record_filter("value = null", 0, &LocalTimeZone::UTC).expect("a query").matches(&tombstone));
+        assert!(!parse_record_filter("value ~ a", 0, &LocalTimeZone::UTC).expect("a query").matches(&tombstone));
     }
 
     #[test]
@@ -357,7 +372,7 @@ mod tests {
             headers: vec![("hop".into(), "a".into()), ("hop".into(), "b".into())],
             ..DisplayRecord::default()
         };
-        let holds = |text: &str| parse_record_filter(text, 0, 0).expect(text).matches(&record);
+        let holds = |text: &str| parse_record_filter(text, 0, &LocalTimeZone::UTC).expect(text).matches(&record);
         for text in ["Müller", "value ~ \"r & Sö\"", "a/b", "value.tags ~ 😀", "header.hop = a", "header.hop = b"] {
             assert!(holds(text), "{text}");
         }
@@ -380,7 +395,7 @@ mod tests {
             ("key = a b", "`b`"),
             ("header = a", "header.NAME"),
         ] {
-            let error = parse_record_filter(text, 0, 0).expect_err(text);
+            let error = parse_record_filter(text, 0, &LocalTimeZone::UTC).expect_err(text);
             assert!(error.contains(expected), "{text}: {error}");
         }
     }
@@ -395,7 +410,7 @@ mod tests {
         fn any_condition_is_applied_or_refused(
             text in r#"((not )?(key|value|header|offset|time)[.\[\]a0ß]{0,4} ?[=!<>~]{1,2} ?[-+:.0-9emTß"]{1,20}( and | or )?){1,3}"#,
         ) {
-            match parse_record_filter(&text, 1_600_000, 3_600) {
+            match parse_record_filter(&text, 1_600_000, &LocalTimeZone::UTC) {
                 Ok(filter) => _ = filter.matches(&record()),
                 Err(reason) => proptest::prop_assert!(!reason.is_empty()),
             }

@@ -6,8 +6,7 @@
 
 use super::{FilterOperand, FilterOperator, JsonPathStep, RecordFilter, RecordFilterClause, RecordFilterField};
 use crate::decimal::Decimal;
-use crate::values::parse_duration;
-use jiff::civil::Time;
+use crate::time::{LocalTimeZone, TimeArg, parse_time};
 
 const OPERATORS: [(&str, FilterOperator); 8] = [
     ("!=", FilterOperator::NotEqual),
@@ -64,18 +63,18 @@ fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
     Ok(found)
 }
 
-/// Reads a condition. Relative times are counted back from `now_ms`, times of day are those of the user's clock,
-/// `utc_offset_s` ahead of UTC. Empty text is true of every record.
+/// Reads a condition. Relative times are counted back from `now_ms`, and times without a zone are in `zone`. Empty text is true of
+/// every record.
 ///
 /// # Errors
 /// A message that names the invalid text.
-pub fn parse_record_filter(text: &str, now_ms: i64, utc_offset_s: i32) -> Result<RecordFilter, String> {
+pub fn parse_record_filter(text: &str, now_ms: i64, zone: &LocalTimeZone) -> Result<RecordFilter, String> {
     let tokens = tokenize(text)?;
     let mut alternatives = Vec::new();
     let mut all = Vec::new();
     let mut rest = &tokens[..];
     while !rest.is_empty() {
-        let (test, after) = parse_clause(rest, now_ms, utc_offset_s)?;
+        let (test, after) = parse_clause(rest, now_ms, zone)?;
         all.push(test);
         rest = after;
         let Some(word) = rest.first() else { break };
@@ -95,11 +94,11 @@ pub fn parse_record_filter(text: &str, now_ms: i64, utc_offset_s: i32) -> Result
     Ok(RecordFilter { alternatives })
 }
 
-fn parse_clause(
-    tokens: &[FilterToken],
+fn parse_clause<'t>(
+    tokens: &'t [FilterToken],
     now_ms: i64,
-    utc_offset_s: i32,
-) -> Result<(RecordFilterClause, &[FilterToken]), String> {
+    zone: &LocalTimeZone,
+) -> Result<(RecordFilterClause, &'t [FilterToken]), String> {
     let (is_negated, tokens) = match tokens {
         [first, rest @ ..] if first.is_word("not") && !rest.is_empty() => (true, rest),
         _ => (false, tokens),
@@ -107,11 +106,15 @@ fn parse_clause(
     match tokens {
         [FilterToken::Word(name), FilterToken::Operator(word, operator), rest @ ..] => {
             let part = parse_field(name)?;
-            let [operand, rest @ ..] = rest else { return Err(format!("`{word}` needs a value after it")) };
+            let Some(operand) = rest.first() else { return Err(format!("`{word}` needs a value after it")) };
             if let FilterToken::Operator(operand, _) = operand {
                 return Err(format!("`{operand}` after `{word}`"));
             }
-            let operand = parse_operand(&part, operand, now_ms, utc_offset_s)?;
+
+            let (operand, rest) = match part {
+                RecordFilterField::Time => parse_time_operand(rest, now_ms, zone)?,
+                _ => (parse_operand(&part, operand)?, &rest[1..]),
+            };
             Ok((RecordFilterClause { is_negated, part, operator: *operator, operand }, rest))
         }
         [FilterToken::Word(text) | FilterToken::Quoted(text), rest @ ..] => {
@@ -173,17 +176,23 @@ fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
     Ok(steps)
 }
 
-fn parse_operand(
-    part: &RecordFilterField,
-    token: &FilterToken,
+/// Parses a time, which may have several words: `10m ago`, `01-31 12:00`. Returns it with the tokens after it.
+fn parse_time_operand<'t>(
+    tokens: &'t [FilterToken],
     now_ms: i64,
-    utc_offset_s: i32,
-) -> Result<FilterOperand, String> {
+    zone: &LocalTimeZone,
+) -> Result<(FilterOperand, &'t [FilterToken]), String> {
+    let count = tokens.iter().take_while(|token| !token.is_word("and") && !token.is_word("or")).count();
+    let text = Vec::from_iter(tokens[..count].iter().map(FilterToken::text)).join(" ");
+
+    let epoch_ms = parse_time(&text, now_ms, zone)?;
+    let time = text.parse::<TimeArg>().ok();
+    Ok((FilterOperand::Time(epoch_ms, time), &tokens[count..]))
+}
+
+fn parse_operand(part: &RecordFilterField, token: &FilterToken) -> Result<FilterOperand, String> {
     let text = token.text();
     match (part, token) {
-        (RecordFilterField::Time, _) => {
-            parse_time(text, now_ms, utc_offset_s).map(|ms| FilterOperand::Number(ms.into()))
-        }
         (RecordFilterField::Partition | RecordFilterField::Offset, _) => {
             let number = text.replace(',', "").parse::<i64>().map_err(|_| format!("`{text}` is not a number"))?;
             Ok(FilterOperand::Number(number.into()))
@@ -193,42 +202,5 @@ fn parse_operand(
         _ => {
             Ok(Decimal::parse_lenient(text).map_or_else(|| FilterOperand::Text(text.to_owned()), FilterOperand::Number))
         }
-    }
-}
-
-/// A moment, in milliseconds since 1970: so long ago (`-10m`), a time of the day that was last (`12:04:31.5`), or the milliseconds.
-///
-/// # Errors
-/// If the text is no time.
-pub fn parse_time(text: &str, now_ms: i64, utc_offset_s: i32) -> Result<i64, String> {
-    let error = || format!("`{text}` is not a time: write -10m, 12:04:31");
-    let ago = text.strip_prefix('-').or_else(|| text.strip_prefix('−'));
-    if let Some(ago) = ago {
-        let ago = parse_duration(ago).map_err(|_| error())?;
-        return Ok(now_ms.saturating_sub(i64::try_from(ago.as_millis()).map_err(|_| error())?));
-    }
-    if !text.contains(':') {
-        return text.parse().map_err(|_| error());
-    }
-    let time = Time::strptime("%H:%M:%S%.f", text).or_else(|_| Time::strptime("%H:%M", text));
-    // jiff reads a leap second as the second before it.
-    let time = time.ok().filter(|_| !text.contains(":60")).ok_or_else(error)?;
-    const DAY_MS: i64 = 86_400_000;
-    let of_day = time.duration_since(Time::midnight()).as_millis_f64().round() as i64;
-    let shift_ms = i64::from(utc_offset_s) * 1_000;
-    let local_now = now_ms.saturating_add(shift_ms);
-    let today = local_now - local_now.rem_euclid(DAY_MS) + of_day - shift_ms;
-    Ok(if today > now_ms { today - DAY_MS } else { today })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_time_of_day_may_lack_seconds_and_leading_zeros() {
-        let parse = |text| parse_time(text, 86_399_999, 0).ok();
-        assert_eq!(["9:5", "09:05:3", "0:00:01.5"].map(parse), [32_700_000, 32_703_000, 1_500].map(Some));
-        assert_eq!(["24:00", "1:60", "1:00:60", "1:00:00:00", "1:"].map(parse), [None; 5]);
     }
 }

@@ -26,8 +26,8 @@ use kafkarium_engine::observe::ReplicaRole;
 use kafkarium_view::assessment::{Finding, RECENT_LOSS_MS, assess};
 use kafkarium_view::ledger::AckedRecordLoss;
 use kafkarium_view::{
-    BrokerCatchUpView, BrokerState, ClusterTime, ClusterView, GroupLagDiagnosis, HealthSummary, LostRecords,
-    OutageSummary, PartitionCount, PartitionName, StaleLeader, TimelineEventKind,
+    BrokerCatchUpView, BrokerState, ClusterTime, ClusterView, FailoverSteps, GroupLagDiagnosis, HealthSummary,
+    LostRecords, OutageSummary, PartitionCount, PartitionName, StaleLeader, TimelineEventKind,
 };
 use std::sync::Arc;
 
@@ -188,6 +188,13 @@ impl<'a> HealthReader<'a> {
         broker.outage_summary(self.setup.cluster.broker_session_timeout_ms, can_predict_fencing)
     }
 
+    /// The steps of the broker that failed last, or of an earlier one that is not repaired yet.
+    fn failover_steps(&self) -> Option<FailoverSteps> {
+        let brokers = self.brokers.iter().filter(|broker| !broker.is_controller_only);
+        let failed = brokers.filter_map(|broker| Some((broker.failover_steps()?, broker.outage.as_ref()?.at_ms)));
+        failed.max_by_key(|(steps, at_ms)| (steps.in_sync_after_ms.is_none(), *at_ms)).map(|(steps, _)| steps)
+    }
+
     /// The progress of a broker that is back from an outage; `None` if it has nothing to fetch, or cannot.
     fn catch_up_progress(&self, broker: &ObservedBroker) -> Option<BrokerCatchUpView> {
         if !broker.is_back || broker.state != BrokerState::Running {
@@ -212,6 +219,7 @@ impl<'a> HealthReader<'a> {
     pub(super) fn health_summary(&self, lagging: Vec<GroupLagDiagnosis>) -> HealthSummary {
         HealthSummary {
             last_outage: self.last_outage(),
+            failover: self.failover_steps(),
             catching_up: self.brokers.iter().filter_map(|broker| self.catch_up_progress(broker)).collect(),
             worst: self.partitions.worst_per_severity(self.liveness),
             no_controller_since_ms: self.controller.missing_since_ms(),

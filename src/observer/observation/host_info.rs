@@ -18,8 +18,6 @@ pub struct ObservedClusterInfo {
     pub can: HostCapabilities,
     /// What is lost when the user quits, as a sentence.
     pub quit_loses: Option<String>,
-    /// The offset of the user's time zone from UTC, in seconds.
-    pub utc_offset_s: i32,
     /// The configuration that all brokers share.
     pub cluster: ClusterConfig,
     /// The brokers and their ports for clients.

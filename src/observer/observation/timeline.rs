@@ -10,8 +10,8 @@ use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::cluster_api::{ClusterEventJson, EventPage, event_to_json};
 use kafkarium_view::{
-    ClusterTime, Timeline, TimelineEvent, TimelineEventKind, ViewRequest, ViewTimeMode, WallClockHistory,
-    format_time_range,
+    ClusterTime, LocalTimeZone, Timeline, TimelineEvent, TimelineEventKind, ViewRequest, ViewTimeMode,
+    WallClockHistory, format_time_range,
 };
 use std::sync::Arc;
 
@@ -163,9 +163,9 @@ impl ObservedTimeline {
     }
 
     /// ` (between 12:04:31 and :34)`; empty if the exact time is known.
-    pub(crate) fn format_event_time_range(&self, event: &ClusterEvent, utc_offset_s: i32) -> String {
+    pub(crate) fn format_event_time_range(&self, event: &ClusterEvent, zone: &LocalTimeZone) -> String {
         let Some(since_ms) = event.since_ms else { return String::new() };
-        let local_second = |at_ms| self.to_wall_ms(at_ms).div_euclid(1_000) + i64::from(utc_offset_s);
+        let local_second = |at_ms| zone.local_seconds(self.to_wall_ms(at_ms));
         format!(" ({})", format_time_range(local_second(since_ms), local_second(event.at_ms)))
     }
 

@@ -33,10 +33,14 @@ impl Observer {
         let rows = self.partitions.rows(request, self.brokers.liveness());
         let image = self.metadata.image();
         let setup = self.host.setup();
-        let topics =
+        let mut topics =
             request.topics.as_ref().map(|request| self.partitions.topics_mut().view(request, image, &setup.cluster));
 
         let clients = ClientReader::new(self);
+        if let Some(topics) = &mut topics {
+            // Only the host of an attached cluster knows which starts of logs it has requested.
+            clients.add_records_and_lags(&mut topics.rows, !self.host.is_attached());
+        }
         let diagnoser = Diagnoser::new(self);
         let time = self.timeline.time();
         let brokers = self.broker_cards(request.spark_samples);
@@ -54,7 +58,7 @@ impl Observer {
             at_ms: time.at_ms,
             wall_ms: time.wall_ms,
             wall_clock: Arc::clone(self.timeline.wall_clock()),
-            utc_offset_s: setup.utc_offset_s,
+            time_zone: request.time_zone.clone(),
             clock: time.clock,
             host: self.host.view(),
             totals,

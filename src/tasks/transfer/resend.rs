@@ -364,7 +364,8 @@ mod tests {
     fn a_record_goes_back_once_and_what_was_left_out_can_follow() {
         let mut config = config(u64::MAX);
         config.filter =
-            kafkarium_command::record_filter::parse_record_filter("value = 3 or value = 6", 0, 0).expect("a condition");
+            kafkarium_command::record_filter::parse_record_filter("value = 3 or value = 6", 0, &Default::default())
+                .expect("a condition");
         let at = TopicPartition::new("dead", 0);
         let partitions: BTreeMap<_, _> =
             [(at.clone(), DeadLetterResendProgress { done: ResentDeadLetterOffsets::default(), end: 9 })].into();

@@ -79,6 +79,8 @@ pub(super) enum ColumnKind {
     Name,
     /// It loses its end if there is no room.
     Text,
+    /// Like a text, but it is cut inside a word too.
+    Data,
     /// It is never shortened.
     Word,
     /// It is never shortened, and aligned to the right.
@@ -136,6 +138,11 @@ impl<'a, T> Column<'a, T> {
         Column::new(ColumnKind::Text, heading, cell).at_least(least)
     }
 
+    /// The same for a user's data, of which as much as fits is shown.
+    pub(crate) fn data(heading: &'a str, least: u16, cell: impl Fn(&T) -> Cell<'a> + 'a) -> Column<'a, T> {
+        Column::new(ColumnKind::Data, heading, cell).at_least(least)
+    }
+
     /// A short text that is shown whole or not at all.
     pub(crate) fn word(heading: impl Into<Cow<'a, str>>, cell: impl Fn(&T) -> Cell<'a> + 'a) -> Column<'a, T> {
         Column::new(ColumnKind::Word, heading, cell)
@@ -184,7 +191,7 @@ impl<'a, T> Column<'a, T> {
         let whole = content.max(heading).max(self.least);
         let (least, whole) = match self.kind {
             ColumnKind::Word | ColumnKind::Number => (whole, whole),
-            ColumnKind::Name | ColumnKind::Text => (self.least, whole),
+            ColumnKind::Name | ColumnKind::Text | ColumnKind::Data => (self.least, whole),
             ColumnKind::Picture => (self.least, self.most.max(self.least)),
         };
         ColumnDemand { least, preferred: self.preferred.clamp(least, whole), whole, priority }

@@ -4,7 +4,7 @@ use super::column::{Cell, Column, ColumnKind, GAP, column_widths};
 use super::{FittedNames, ListCursor, ListOrder, ListSpec, ListState, visible_rows};
 use crate::glyphs;
 use crate::numbers::{format_count, pluralize};
-use crate::pen::{Pen, split_to_width, styled, truncate_end, width};
+use crate::pen::{Pen, split_to_width, styled, truncate_data, truncate_end, width};
 use crate::regions::Target;
 use crate::search::matches_filter;
 use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
@@ -426,9 +426,10 @@ impl<'a, T> List<'a, T> {
                 heading = fitted.heading(&heading, headings[index].width);
                 fitted.texts
             } else {
+                let truncate = if column.kind == ColumnKind::Data { truncate_data } else { truncate_end };
                 let cells = cells[in_measured.clone()].iter();
                 cells
-                    .map(|cell| truncate_end(&cell.text, headings[index].width.saturating_sub(cell.glyph_width())))
+                    .map(|cell| truncate(&cell.text, headings[index].width.saturating_sub(cell.glyph_width())))
                     .collect()
             };
             draw_heading(pen, column, &heading, headings[index], self.order_of(column).is_some());

@@ -8,6 +8,7 @@
 //! Not here: what screens share (`keymap`, `list`, `update`, `headline`, `widgets`), and dialogs (`overlays`).
 
 pub(crate) mod access;
+pub(crate) mod broker;
 pub(crate) mod cluster;
 pub mod error_pages;
 pub(crate) mod faults;
@@ -134,7 +135,9 @@ impl Model {
     pub fn screen_spec(&self) -> &'static ScreenSpec {
         match (&self.query, self.visible_records_screen()) {
             (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
+            (_, Some(screen)) if screen.detail.is_expanded => &records::RECORD_SPEC,
             (_, Some(_)) => &records::SPEC,
+            _ if self.screen == Screen::Cluster && self.cluster.broker_page.is_some() => &broker::SPEC,
             _ => self.screen.spec(),
         }
     }

@@ -302,6 +302,7 @@ impl ConsoleApp {
         }
 
         let model = &mut driver.model;
+        model.time_zone = kafkarium_view::LocalTimeZone(jiff::tz::TimeZone::system());
         model.mouse = options.mouse;
         model.legend = options.legend;
         options.apply_presentation(model);

@@ -1,12 +1,14 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command language.
 
 use super::actions::show_refusal;
+use super::kill_preview;
 use crate::key_binding::KeyBinding;
 use crate::model::{Model, PendingChange, PendingKeyConfirm};
 use crate::msg::{Cmd, CommandEffectPreview};
 use crate::overlays::Dialog;
 use crate::overlays::confirm::{ConfirmDialog, TypedName};
 use crate::overlays::menu::{ActionMenu, Actions, MenuItem};
+use crate::screens::cluster::own_clients::{self, ClientAction};
 use kafkarium_base::config_def::ConfigScope;
 use kafkarium_base::config_table;
 use kafkarium_command::placement::format_kafka_reassign_flags;
@@ -15,7 +17,7 @@ use kafkarium_command::{
     Command, ConfigCommand, ConfigResourceArg, ConsumeCommand, GroupCommand, ReassignCommand, TopicCommand, parse_line,
     quote_word,
 };
-use kafkarium_view::{BrokerCard, BrokerState, ClusterView, CommandEffectSeverity, TailStart};
+use kafkarium_view::{BrokerCard, BrokerState, ClusterView, CommandEffectSeverity, TailStart, TopicTailRequest};
 
 /// How long the effect of a key is shown.
 const PREVIEW_TTL_MS: u64 = 10_000;
@@ -65,8 +67,7 @@ pub(crate) fn open_fault_prompt(model: &mut Model) {
 
 /// The broker of the selected column.
 pub(crate) fn selected_broker(model: &Model) -> Option<BrokerCard> {
-    let id = model.cluster.broker?;
-    model.view.nodes().find(|card| card.id == id).cloned()
+    model.view.node(model.cluster.broker?).cloned()
 }
 
 pub(crate) fn is_selected_broker_dead(model: &Model) -> bool {
@@ -75,6 +76,9 @@ pub(crate) fn is_selected_broker_dead(model: &Model) -> bool {
 
 /// The label of `S` in the key bar.
 pub(crate) fn suspend_hint(model: &Model) -> &'static str {
+    if let Some(client) = own_clients::selected(model) {
+        return if own_clients::is_suspended(&model.view, client) { "resume" } else { "suspend" };
+    }
     match selected_broker(model) {
         Some(card) if card.state == BrokerState::Suspended => "resume",
         Some(card) if !card.state.is_dead() => "suspend",
@@ -101,8 +105,9 @@ pub(crate) fn select_adjacent_broker(model: &mut Model, to_next: bool) -> Vec<Cm
 pub(crate) fn request_broker_forecast(model: &mut Model) -> Vec<Cmd> {
     model.pending_confirm = None;
     model.pending_change = None;
+    model.kill_preview.pressed_at_ms = None;
     match selected_broker(model) {
-        Some(card) if model.view.host.can.faults => {
+        Some(card) if model.view.host.can.faults && !kill_preview::is_shown(model) => {
             let key = if card.state.is_dead() { "R" } else { "K" };
             vec![request_forecast(model, key, kill_or_start_command(&card), false)]
         }
@@ -114,9 +119,25 @@ pub(crate) fn kill_or_start_command(card: &BrokerCard) -> String {
     if card.state.is_dead() { format!("start {}", card.id) } else { format!("kill {}", card.id) }
 }
 
-/// Kills the selected broker.
+/// Kills the selected client or broker: at once if the row above the key bar shows the effect of that.
 pub(crate) fn kill_selected_broker(model: &mut Model) -> Vec<Cmd> {
-    run_on_selected_broker(model, "K", true, |card| format!("kill {}", card.id))
+    if kill_preview::is_repeated(model) {
+        return Vec::new();
+    }
+    let Some(shown) = kill_preview::effect(model).filter(|shown| shown.key == "K").cloned() else {
+        return match own_clients::selected(model).map(|client| own_clients::command_line(client, ClientAction::Kill)) {
+            Some(line) => preview_or_run(model, "K", line, true),
+            None => run_on_selected_broker(model, "K", true, |card| format!("kill {}", card.id)),
+        };
+    };
+
+    // The effect of another key may be in that row for a moment.
+    let is_covered = model.pending_confirm.take().is_some_and(|other| other.forecast.line != shown.forecast.line);
+    if is_covered || is_refused(&shown) {
+        return Vec::new();
+    }
+    model.kill_preview.pressed_at_ms = Some(model.now_ms);
+    vec![Cmd::Submit(shown.forecast.line)]
 }
 
 /// Cuts the selected broker's power.
@@ -124,8 +145,13 @@ pub(crate) fn cut_broker_power(model: &mut Model) -> Vec<Cmd> {
     run_on_selected_broker(model, "O", true, |card| format!("powerloss {}", card.id))
 }
 
-/// Suspends or resumes the selected broker.
+/// Suspends or resumes the selected client or broker.
 pub(crate) fn toggle_suspend(model: &mut Model) -> Vec<Cmd> {
+    if let Some(client) = own_clients::selected(model) {
+        let is_suspended = own_clients::is_suspended(&model.view, client);
+        let action = if is_suspended { ClientAction::Resume } else { ClientAction::Suspend };
+        return vec![Cmd::Run(own_clients::command_line(client, action))];
+    }
     run_on_selected_broker(model, "S", false, |card| match card.state {
         BrokerState::Suspended => format!("resume {}", card.id),
         _ => format!("suspend {}", card.id),
@@ -145,9 +171,11 @@ pub(crate) fn heal_all(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::Run("heal".into())]
 }
 
-/// Undoes the last fault.
-pub(crate) fn undo_last_fault(_: &mut Model) -> Vec<Cmd> {
-    vec![Cmd::Run("undo".into())]
+/// Undoes the last fault while the header counts one, and else the last change.
+pub(crate) fn undo_last_fault(model: &mut Model) -> Vec<Cmd> {
+    let is_for_fault = !model.view.faults.is_empty() && model.view.host.attached.is_none();
+    let fault = Vec::from_iter(is_for_fault.then(|| Command::LAST_FAULT.to_owned()));
+    vec![Cmd::Run(Command::Undo { fault }.to_string())]
 }
 
 /// Deletes the topic of the selected partition, after a confirmation.
@@ -177,7 +205,8 @@ fn run_on_selected_broker(
 
 /// Runs the line of a key if its effect is shown, and else shows it. Without `always_preview`, a line that is not severe runs at once.
 pub(crate) fn preview_or_run(model: &mut Model, key: &'static str, line: String, always_preview: bool) -> Vec<Cmd> {
-    if model.pending_confirm.as_ref().is_some_and(|pending| pending.forecast.line == line) {
+    let shown = model.pending_confirm.as_ref().or(kill_preview::effect(model).filter(|effect| !is_refused(effect)));
+    if shown.is_some_and(|pending| pending.forecast.line == line) {
         return run_after_preview(model, line);
     }
     vec![request_forecast(model, key, line, !always_preview)]
@@ -188,11 +217,12 @@ fn request_forecast(model: &mut Model, key: &'static str, line: String, runs_unl
     Cmd::RequestForecast(line)
 }
 
+fn is_refused(pending: &PendingKeyConfirm) -> bool {
+    pending.forecast.effect.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused)
+}
+
 fn run_after_preview(model: &mut Model, line: String) -> Vec<Cmd> {
-    let refused = |pending: &PendingKeyConfirm| {
-        pending.forecast.effect.as_ref().is_some_and(|c| c.severity == CommandEffectSeverity::Refused)
-    };
-    if model.pending_confirm.as_ref().is_some_and(refused) {
+    if model.pending_confirm.as_ref().is_some_and(is_refused) {
         return Vec::new();
     }
     // The user has seen the effect and pressed the key again: there is no further question.
@@ -202,6 +232,7 @@ fn run_after_preview(model: &mut Model, line: String) -> Vec<Cmd> {
 
 /// The effect of a line: it goes to the open dialog, or into the row above the key bar.
 pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> Vec<Cmd> {
+    kill_preview::on_forecast(model, &forecast);
     match model.overlays.last_mut() {
         Some(Dialog::Palette(palette)) => palette.set_preview(forecast),
         Some(Dialog::Menu(menu)) => menu.set_preview(forecast),
@@ -246,8 +277,8 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
 pub(crate) fn submit_or_confirm(model: &mut Model, line: &str) -> Vec<Cmd> {
     // The parsed command decides, not its spelling: `topic rm` deletes too.
     let command = parse_line(line).ok();
-    if let Some(tail) = command.as_ref().and_then(live_tail_cmd) {
-        return vec![tail];
+    if let Some(open) = command.as_ref().and_then(|command| open_records_cmd(command, model.view.wall_ms)) {
+        return vec![open];
     }
     match command {
         Some(command) if command.is_irreversible() => open_confirm_dialog(model, &command),
@@ -284,19 +315,27 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
     vec![Cmd::RequestForecast(line)]
 }
 
-/// `consume TOPIC` without conditions opens its records.
-fn live_tail_cmd(command: &Command) -> Option<Cmd> {
+/// `consume TOPIC` without a group, a limit or a condition opens its records.
+fn open_records_cmd(command: &Command, now_ms: i64) -> Option<Cmd> {
     let Command::Consume(ConsumeCommand::Records(consume)) = command else { return None };
+    if consume.max.is_some() || consume.membership.group.is_some() || consume.condition.is_some() {
+        return None;
+    }
+
     let from = match consume.from {
         ConsumeStartPosition::Earliest => TailStart::Start,
         ConsumeStartPosition::Latest => TailStart::End,
         ConsumeStartPosition::Last(records) => TailStart::Last(records),
-        ConsumeStartPosition::Offset(_) | ConsumeStartPosition::Ago(_) | ConsumeStartPosition::Timestamp(_) => {
-            return None;
-        }
+        ConsumeStartPosition::Offset(offset) => TailStart::Offset(offset),
+        ConsumeStartPosition::Time(time) => TailStart::Time(time.to_epoch_ms_in_utc(now_ms)),
     };
-    let is_unconditional = consume.max.is_none() && consume.partition.is_empty() && consume.membership.group.is_none();
-    (is_unconditional && consume.condition.is_none()).then(|| Cmd::OpenRecords(consume.topic.clone(), from))
+    Some(Cmd::OpenRecords(TopicTailRequest {
+        topic: consume.topic.clone(),
+        from,
+        partitions: consume.partition.clone(),
+        hides_aborted: consume.read_committed,
+        ..TopicTailRequest::default()
+    }))
 }
 
 /// The reason why a command needs a confirmation.
@@ -496,6 +535,20 @@ fn reassignment_menu_items(model: &Model, card: Option<&BrokerCard>) -> Vec<Menu
     items
 }
 
+fn add_broker_menu_item(view: &ClusterView) -> Option<MenuItem> {
+    let is_hosted = view.host.can.faults && view.host.attached.is_none();
+    is_hosted.then(|| MenuItem::command('A', "add a broker", "it starts without partitions", "broker add".into()))
+}
+
+/// The commands on the selected broker alone.
+pub(crate) fn broker_actions(model: &Model) -> Actions {
+    let Some(card) = selected_broker(model) else { return Actions::default() };
+    let mut items = if model.view.host.can.faults { broker_menu_items(&model.view, &card) } else { Vec::new() };
+    items.extend(reassignment_menu_items(model, Some(&card)));
+    items.extend(add_broker_menu_item(&model.view));
+    Actions { title: format!("{:#}", model.view.node_name(card.id)), items }
+}
+
 /// The commands on the selected broker and partition.
 pub(crate) fn broker_and_partition_actions(model: &Model) -> Actions {
     let mut items = Vec::new();
@@ -505,6 +558,7 @@ pub(crate) fn broker_and_partition_actions(model: &Model) -> Actions {
         items.extend(broker_menu_items(&model.view, card));
     }
     items.extend(reassignment_menu_items(model, card.as_ref()));
+    items.extend(add_broker_menu_item(&model.view));
     let card = card.filter(|_| can.faults || !items.is_empty());
     let partition = model.cluster.list.selected.clone();
     if let Some(name) = &partition {

@@ -9,6 +9,7 @@
 pub(super) mod actions;
 pub(super) mod changes;
 mod cluster_updates;
+pub(super) mod kill_preview;
 mod mouse;
 pub(super) mod time;
 
@@ -23,7 +24,7 @@ use super::msg::{Cmd, DialogResponse, Msg};
 use super::overlays::forms::save::save_lesson_form;
 use super::overlays::{Dialog, DialogContext};
 use super::screen::Screen;
-use super::screens::{access, cluster, learn, partition, pipelines, query, records};
+use super::screens::{access, broker, cluster, learn, partition, pipelines, query, records};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::text_input::{INPUT_CHARS_MAX, is_alt_key};
 use actions::{change_theme, copy_bootstrap_servers, copy_client_config, open_help, quit, show_toast};
@@ -73,10 +74,9 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             Vec::new()
         }
         Msg::Tail(batch) => {
-            match (&mut model.query, &mut model.records) {
-                (Some(query), _) => query.add_sample_batch(&batch),
-                (None, Some(records)) => records.add_batch(batch),
-                (None, None) => {}
+            match &mut model.query {
+                Some(query) => query.add_sample_batch(&batch),
+                None => records::on_tail_update(model, batch),
             }
             Vec::new()
         }
@@ -94,8 +94,10 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             Vec::new()
         }
     };
-    let cmds = dispatch_command_lines(model, cmds);
-    records::rewrap_value(model);
+    let mut cmds = dispatch_command_lines(model, cmds);
+    cmds.extend(records::after_update(model));
+    cmds.extend(kill_preview::refresh(model));
+    cmds.extend(broker::request_if_due(model));
     if !model.overlays.is_empty() {
         // Its key would go to the dialog.
         model.pending_confirm = None;
@@ -121,6 +123,7 @@ fn on_key_after_escape(model: &mut Model, key: KeyEvent) -> Vec<Cmd> {
 fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     match line.parse() {
         Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => access::on_list_response(model, line, reply),
+        Ok(Command::Broker(_)) => broker::on_description(model, line, reply),
         Ok(Command::Group(_)) => {
             if let Some(Dialog::Form(form)) = model.overlays.last_mut() {
                 form.set_reply(line, reply);
@@ -155,6 +158,7 @@ fn on_cluster_switched(model: &mut Model) {
     model.filter_input = None;
     model.pending_confirm = None;
     model.pending_change = None;
+    model.kill_preview = kill_preview::KillPreview::default();
     model.last_event = None;
     model.past = None;
     model.marks.clear();
@@ -244,6 +248,9 @@ fn apply_dialog_response(model: &mut Model, outcome: DialogResponse) -> Vec<Cmd>
 pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
     let screen = model.screen;
     let spec = model.screen_spec();
+    if name != "K" {
+        model.kill_preview.pressed_at_ms = None;
+    }
     let cmds = match (keymap::list_move_for_key(name), keymap::find_binding(spec, name)) {
         (Some(to), _) => (spec.on_move)(model, to),
         (None, Some(row)) => run_binding(model, row),
@@ -291,7 +298,7 @@ fn dispatch_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
                 let cmds = press_key(model, name);
                 out.extend(dispatch_command_lines(model, cmds));
             }
-            Cmd::OpenRecords(topic, from) => out.extend(records::open_records_from(model, &topic, from)),
+            Cmd::OpenRecords(request) => out.extend(records::open_records(model, request)),
             other => out.push(other),
         }
     }

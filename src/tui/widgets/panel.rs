@@ -62,7 +62,7 @@ impl<'a> Panel<'a> {
         }
 
         let mut end = pen.draw_styled_right(row.x, row.right(), row.y, &self.status);
-        let title = truncate_middle(&self.title, (end - row.x).saturating_sub(u16::from(end < row.right())));
+        let title = truncate_middle(&self.title, (end - row.x).saturating_sub(GAP * u16::from(end < row.right())));
         let title_role = if self.is_focused { ColorRole::Focus } else { ColorRole::Text };
         let start = pen.draw_text(row.x, row.y, width(&title), &title, theme.bold(title_role)) + 1;
 

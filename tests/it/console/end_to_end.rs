@@ -13,7 +13,6 @@ fn a_leader_dies_by_key_and_another_takes_over() {
     assert!(!terminal.is_cooked(), "the console reads single keys");
     let victim = wait_for_leader(&mut terminal, "orders-0");
 
-    // The first press shows the effect.
     terminal.keys(if victim == 1 { "lh" } else { &"ll"[..victim - 1] });
     terminal.wait_for_text(&format!("K to kill {victim}  ▲"));
     terminal.keys("K");
@@ -27,7 +26,9 @@ fn a_leader_dies_by_key_and_another_takes_over() {
     terminal.keys("R");
     terminal.wait_until("the broker to be back in sync", |terminal| {
         let text = terminal.text();
-        text.contains("HEALTHY") && !text.contains(" DEAD ") && isr_of(terminal, "orders-0").as_deref() == Some("3/3")
+        text.contains("HEALTHY")
+            && text.contains("✓ in sync after")
+            && isr_of(terminal, "orders-0").as_deref() == Some("3/3")
     });
 
     terminal.resize(80, 24);

@@ -132,7 +132,7 @@ fn filter_and_order_are_asked_of_the_cluster_and_only_what_is_in_view_is_told() 
     let view = console.model.view.groups.clone().expect("groups are shown");
     assert_eq!((view.total, view.known), (10, 504));
     console.press(KeyCode::Enter);
-    console.keys("s");
+    console.keys("ss");
     console.refresh();
     let view = console.model.view.groups.clone().expect("groups are shown");
     assert_eq!(&*view.rows[0].name, "team-499", "furthest behind");

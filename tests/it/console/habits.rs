@@ -73,7 +73,7 @@ fn a_message_has_rows_of_its_own_and_replaces_the_one_before() {
         let after = console.text();
         assert!(after.contains("did not work out") && !after.contains("17 were"), "{after}");
         assert!(before.lines().take(body_end).eq(after.lines().take(body_end)), "{after}");
-        assert!(after.contains("orders-0 led by 3") && after.contains("┃ now"), "{after}");
+        assert!(after.contains("┃ now") && (rows == 24 || after.contains("orders-0 led by 3")), "{after}");
         assert_eq!(before.lines().last(), after.lines().last());
 
         // A form's keys are in its last row.

@@ -202,23 +202,22 @@ fn a_port_that_is_taken() {
     }
 }
 
-/// The effect of a kill is shown first: a move to a column shows it, and then the key acts at once; without that the
-/// first press shows it.
 #[test]
-fn a_kill_is_previewed_first() {
+fn a_kill_takes_one_press_because_its_effect_is_always_shown() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
-    console.keys("K");
-    assert!(console.cluster.submitted.is_empty(), "the first press only tells");
+    assert!(console.text().contains("K to kill 1"), "{}", console.text());
     console.keys("K");
     assert_eq!(console.cluster.submitted, ["kill 1"]);
+
     console.keys("l");
     assert!(console.text().contains("4 partitions get new leaders."), "{}", console.text());
-    console.keys("K");
-    assert_eq!(console.cluster.submitted, ["kill 1", "kill 2"]);
-    // The broker is dead now: the same key is refused, and the effect shown for another column does not count.
     console.keys("KK");
+    assert_eq!(console.cluster.submitted, ["kill 1", "kill 2"], "a second press from habit does nothing");
+
+    console.send(Msg::Tick(60_000));
+    console.keys("K");
     assert_eq!(console.cluster.submitted.len(), 2);
-    assert!(console.text().contains("Broker 2 is dead already."));
+    assert!(console.text().contains("Broker 2 is dead already."), "{}", console.text());
 }
 
 #[test]
@@ -235,9 +234,9 @@ fn what_can_be_undone_acts_at_once() {
 #[test]
 fn a_preview_expires() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
-    console.keys("K");
+    console.keys("O");
     console.send(Msg::Tick(60_000));
-    console.keys("K");
+    console.keys("O");
     assert!(console.cluster.submitted.is_empty());
 }
 

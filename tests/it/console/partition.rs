@@ -22,7 +22,6 @@ fn keys_go_to_other_partitions_replicas_and_offsets_and_back() {
     console.keys("jj");
     assert_eq!(console.model.cluster.broker.map(|broker| broker.0), Some(1));
     assert!(console.text().contains("kill 1"), "what a kill would do stands in the hint row");
-    console.press(KeyCode::Esc);
     let follows = console.model.partition.from;
     console.press(KeyCode::PageUp);
     assert!(console.model.partition.from < follows);

@@ -120,6 +120,23 @@ fn rows(table: &str) -> impl Iterator<Item = (&str, &str)> {
 }
 
 #[test]
+fn every_group_has_its_lag_and_a_pipe_gets_it_only_with_the_option() {
+    const GROUPS: u64 = 60;
+    let server = ServerProcess::start_on(1, &[], |_| ());
+    let run = |line: &str| run_line(&server, Some(&server.bootstrap()), line).expect(line);
+    run("topics create orders --partitions 1");
+    run(&format!("produce orders --count {GROUPS} --value a"));
+    for lag in 1..=GROUPS {
+        run(&format!("group reset lag-{lag:02} orders --to {} --execute", GROUPS - lag));
+    }
+
+    let groups: Vec<serde_json::Value> = serde_json::from_str(&run("groups --json")).expect("JSON");
+    assert_eq!(Vec::from_iter(groups.iter().filter_map(|group| group["lag"].as_u64())), Vec::from_iter(1..=GROUPS));
+    assert!(run("groups --lag").lines().last().is_some_and(|row| row.starts_with("lag-60") && row.ends_with(" 60")));
+    assert!(!run("groups").contains("LAG"));
+}
+
+#[test]
 fn a_mistake_works_or_names_a_command_that_does() {
     let server = ServerProcess::start_on(1, &[], |_| ());
     let run = |line: &str| run_line(&server, Some(&server.bootstrap()), line);

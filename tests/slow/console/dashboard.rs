@@ -51,10 +51,10 @@ fn a_failover_moves_no_row_and_counts_no_internal_partition() {
     let leader = sim.leader_of("orders", 0);
     sim.execute(&format!("kill {leader}"));
     for _ in 0..12 {
-        assert_eq!(names(&mut sim), ["orders", "orders0", "orders1", "orders2", "internal"], "{}", sim.screens());
+        assert_eq!(names(&mut sim), ["orders", "orders0", "orders1", "orders2"], "{}", sim.screens());
         sim.advance(250);
     }
-    assert_eq!(rows_with(&mut sim, "1 partition (+17 internal) has a new leader").len(), 1, "{}", sim.screens());
+    assert_eq!(rows_with(&mut sim, "✓ 1 new leader").len(), 1, "{}", sim.screens());
     let rows = rows_with(&mut sim, "/3 │");
     let bars: Vec<usize> = rows.iter().map(|row| row.matches('▆').count()).collect();
     assert!(rows[1].contains("leader, new") && 0 < bars[1] && bars[1] < bars[3], "{rows:#?}");

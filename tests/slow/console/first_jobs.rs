@@ -61,11 +61,11 @@ fn write_and_read_a_new_topic(terminal: &mut PtyTerminal) {
     press(terminal, "↵", "↵ read");
     wait_for_row(terminal, &["▍", "hello"]);
     // The first press may only dismiss the message about the record.
-    while !terminal.text().contains("h l broker") {
+    while !terminal.text().contains("n new topic") {
         let before = terminal.text().contains("Sent 1 record");
         press(terminal, "Esc", "Esc back");
         terminal.wait_until("a step back", |terminal| {
-            terminal.text().contains("h l broker") || terminal.text().contains("Sent 1 record") != before
+            terminal.text().contains("n new topic") || terminal.text().contains("Sent 1 record") != before
         });
     }
 }
@@ -76,14 +76,12 @@ fn kill_and_start_a_leader(terminal: &mut PtyTerminal) {
         press(terminal, "l", "h l broker");
         terminal.wait_for_text(&format!("[● broker {broker}]"));
     }
-    if leader == 1 {
-        press(terminal, "K", "K kill");
-    }
     press(terminal, "K", &format!("K to kill {leader}"));
     let row = wait_for_row(terminal, &["orders-0", "2/3", "leader, new", "✕ ▆"]);
     assert_eq!((broker_with(&row, "✕ ▆"), broker_with(&row, "leader") == leader), (leader, false), "{row}");
     press(terminal, "R", "R start");
     wait_for_row(terminal, &["orders-0", "3/3"]);
+    wait_for_row(terminal, &[&format!("Broker {leader}:"), "✓ killed", "✓ in sync after"]);
 }
 
 fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
@@ -92,11 +90,11 @@ fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
     terminal.keys("\r");
     press(terminal, "Tab", "Tab pane");
     press(terminal, "p", "p pause");
-    press(terminal, "p", "p to consume pause");
+    press(terminal, "p", "p to pause");
     terminal.wait_for_text("1 fault");
     terminal.keys("j");
     press(terminal, "p", "p pause");
-    press(terminal, "p", "p to consume pause");
+    press(terminal, "p", "p to pause");
     terminal.wait_for_text("2 faults");
     press(terminal, "1", "1 Cluster");
     wait_for_row(terminal, &["LAG GROWS", "orders-app"]);

@@ -213,7 +213,7 @@ fn a_learner_loses_records_starts_again_solves_it_and_sees_the_replay() {
 fn a_screen_of_80_by_24_has_the_evidence_and_the_replay_explains_the_cause() {
     let cases = [
         ("new-pods-cannot-write", "1", "TLS", "certificate"),
-        ("the-import-is-slow", "4j\n", "throttled", "quota"),
+        ("the-import-is-slow", "4\n", "throttled", "quota"),
         ("reports-have-gaps", "4", "empty", "etention"),
     ];
     on_all_cores(&cases, |(name, keys, evidence, cause)| {

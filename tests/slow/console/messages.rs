@@ -6,8 +6,8 @@ use crate::support::console::simulated::SimulatedConsole;
 use kafkarium_command::{ProduceFormInput, RawRecordFields};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::screens::records::RecordsStart;
 use kafkarium_tui::theme::Theme;
-use kafkarium_view::TailStart;
 
 /// The records of `customers`, twelve of them written by hand, one a tombstone.
 fn records_console(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
@@ -142,7 +142,7 @@ fn records_are_read_by_condition_offset_time_and_partition() {
     assert_eq!(listed_offsets(&world).len(), 0, "all were a second ago");
     world.keys("f");
     assert_eq!(listed_offsets(&world), all);
-    assert!(world.model.records.as_ref().is_some_and(|messages| matches!(messages.request.from, TailStart::Last(_))));
+    assert!(world.model.records.as_ref().is_some_and(|messages| messages.query.start == RecordsStart::Newest));
 }
 
 #[test]
@@ -212,8 +212,8 @@ fn a_value_is_wrapped_once_and_not_for_every_frame() {
     let record = RawRecordFields { key, value: Some(value.into()), headers: Vec::new() };
     world.produce(&ProduceFormInput { topic, record, count: 1, ..ProduceFormInput::default() });
     world.advance(500);
-    let lines = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").formatted.lines.clone();
-    let begin = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").formatted.lines.as_ptr();
+    let lines = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").detail.lines.clone();
+    let begin = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").detail.lines.as_ptr();
     assert!(lines(&world).len() > 2_000 && world.text().contains("a long text and so on"), "{}", world.text());
     let before = begin(&world);
     world.advance(500);

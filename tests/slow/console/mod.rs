@@ -15,6 +15,7 @@ mod lesson_pictures;
 mod messages;
 mod partition;
 mod presenter;
+mod produce_consume_kill;
 mod properties;
 mod saving;
 mod scene;

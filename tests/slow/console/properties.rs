@@ -21,8 +21,10 @@ use std::collections::BTreeSet;
 const SIZES: [(u16, u16); 3] = [(60, 16), (80, 24), (160, 45)];
 
 /// The keys that open each screen and pane from the first screen.
-const SCREENS: [&str; 19] =
-    ["", "v", "\t", "2", "3", "3\n", "4", "4\t", "4\t\t", "5", "5\t", "5b", "6", "7", "7\t", "7\t\t", "8", "9", "0"];
+const SCREENS: [&str; 22] = [
+    "", "v", "\t", "2", "3", "3\n", "4", "4\t", "4\t\t", "5", "5\t", "5b", "5b\n", "4b", "b", "6", "7", "7\t", "7\t\t",
+    "8", "9", "0",
+];
 /// The keys that open each form.
 const FORMS: [&str; 10] = ["n", "p", "c", "5e", "5br", "4R", "7\n", "7W", "7C", "7T"];
 /// The keys that open the other dialogs, and the fields of screens.

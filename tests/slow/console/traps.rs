@@ -70,7 +70,7 @@ fn a_paused_consumer_stays_listed_and_selected() {
         assert_shows(&console, "Rebalances");
         console.press(KeyCode::Tab);
         console.keys("p");
-        assert_shows(&console, "press p to consume pause ann");
+        assert_shows(&console, "press p to pause ann");
         console.keys("p");
         console.advance(6_000);
         console.execute(&format!("expect members app = {}", names.len() - 1));

@@ -35,7 +35,6 @@ impl SnapshotFeed {
             bootstrap_servers: "localhost:9092".into(),
             can: HostCapabilities { recall: true, ..HostCapabilities::default() },
             quit_loses: None,
-            utc_offset_s: 0,
             cluster: ClusterConfig::for_timing(Timing::Lab, "test", brokers.len()),
             brokers: brokers.iter().map(|id| (*id, 9_092)).collect(),
         };

@@ -6,7 +6,7 @@ use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::world::NodeCounts;
 use kafkarium_tui::draw::draw_console;
-use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
+use kafkarium_tui::driver::{CmdDispatchOutcome, OpenTails, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -14,7 +14,7 @@ use kafkarium_tui::numbers::format_count;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
-use kafkarium_view::{ConsoleBackend, PartitionName, TailId, TruncationStage};
+use kafkarium_view::{ConsoleBackend, PartitionName, TailDirection, TruncationStage};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -159,7 +159,7 @@ pub struct SimulatedConsole {
     pub stage: InteractiveSim,
     pub model: Model,
     pub terminal_cmds: Vec<Cmd>,
-    tail: Option<TailId>,
+    tails: OpenTails,
 }
 
 impl SimulatedConsole {
@@ -179,7 +179,7 @@ impl SimulatedConsole {
 
     pub fn on(stage: InteractiveSim, theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
         let model = new_model(&stage, theme, columns, rows);
-        SimulatedConsole { stage, model, terminal_cmds: Vec::new(), tail: None }
+        SimulatedConsole { stage, model, terminal_cmds: Vec::new(), tails: OpenTails::default() }
     }
 
     /// Another console on the same cluster at the same moment.
@@ -216,9 +216,10 @@ impl SimulatedConsole {
         for _ in 0..3 {
             let view = self.stage.view(&self.model.view_request());
             self.send(Msg::View(view));
-            if let Some(tail) = self.tail {
-                let batch = self.stage.poll_tail(tail, self.model.remaining_tail_capacity());
-                self.send(Msg::Tail(batch));
+            for direction in TailDirection::BOTH {
+                if let Some(batch) = self.tails.poll(&mut self.stage, &self.model, direction) {
+                    self.send(Msg::Tail(batch));
+                }
             }
         }
     }
@@ -229,16 +230,17 @@ impl SimulatedConsole {
             for cmd in update(&mut self.model, msg) {
                 match execute_on_backend(&mut self.stage, cmd) {
                     CmdDispatchOutcome::Handled(response) => queue.extend(response),
-                    CmdDispatchOutcome::Unhandled(Cmd::Read(request)) => {
-                        self.tail = Some(self.stage.open_tail_reader(&request))
+                    CmdDispatchOutcome::Unhandled(cmd) => {
+                        self.terminal_cmds.extend(self.tails.execute(&mut self.stage, cmd))
                     }
-                    CmdDispatchOutcome::Unhandled(Cmd::CloseTail) => self.tail = None,
-                    CmdDispatchOutcome::Unhandled(cmd) => self.terminal_cmds.push(cmd),
                 }
             }
         }
         for reply in self.stage.take_replies() {
             self.send(Msg::Reply(reply));
+        }
+        if let Some((line, reply)) = self.stage.poll_read_only_reply() {
+            self.send(Msg::QueryReply(line, reply));
         }
     }
 

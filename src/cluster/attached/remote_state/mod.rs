@@ -546,6 +546,18 @@ impl PolledClusterState {
         })
     }
 
+    /// The offsets between the starts of a topic's logs and their high watermarks; `None` unless all are known and current.
+    pub(super) fn count_records(&self, topic: &str, is_current: impl Fn(PartitionId) -> bool) -> Option<u64> {
+        let topic_id = *self.image.topic_ids.get(topic)?;
+        let mut count = 0;
+        for (number, state) in &self.image.topic_by_name(topic)?.partitions {
+            let id = Some(PartitionId::new(topic_id, *number)).filter(|id| is_current(*id))?;
+            let start = self.replica_logs.get(&state.leader?)?.get(&id)?.log_start?;
+            count += u64::try_from(self.high_watermarks.get(&id)?.high_watermark - start).unwrap_or(0);
+        }
+        Some(count)
+    }
+
     /// Whether the brokers require all of `min.insync.replicas` even of a partition with fewer replicas. During an upgrade only some do.
     pub(super) fn has_unlimited_min_isr(&self) -> bool {
         let knows_replicas = !self.unavailable.contains_key(&AttachedClusterDataKind::Replicas);

@@ -151,6 +151,7 @@ pub(super) fn execute_broker_command(host: &mut impl ClusterCommandHost, command
                 brokers_json(&ids),
             ))
         }
+        BrokerCommand::Describe { .. } => super::execute_admin_command(host, &Command::Broker(command.clone())),
         BrokerCommand::Metrics => Ok(super::status::observe(host, false)?.metrics_reply()),
         BrokerCommand::List => {
             let mut brokers = host.list_nodes();

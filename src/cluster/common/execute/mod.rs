@@ -343,7 +343,7 @@ fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceOrStopCo
         ProduceOrStopCommand::Records(produce) => {
             host.metadata_image().is_some_and(|image| image.topic_by_name(&produce.topic).is_none())
         }
-        ProduceOrStopCommand::Stop { .. } => false,
+        ProduceOrStopCommand::Stop { .. } | ProduceOrStopCommand::Control { .. } => false,
     };
     let reply = commands::execute_produce(&mut *host.workload_clients(), command);
     if is_missing { commands::append_new_topic_note(reply, command) } else { reply }

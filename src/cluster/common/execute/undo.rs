@@ -16,10 +16,12 @@ pub struct ExecutedCommand {
 /// Executes a user's command, whose brokers are resolved to ids. `undo` can revert it if it succeeds.
 pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -> ExecutedCommand {
     let result = match (command, fault_edits(command)) {
-        (Command::Undo { fault }, _) if fault.is_empty() => match undo_last(host) {
-            Ok(executed) => return executed,
-            Err(error) => Err(error),
-        },
+        (Command::Undo { fault }, _) if fault.is_empty() || *fault == [Command::LAST_FAULT] => {
+            match undo_last(host, !fault.is_empty()) {
+                Ok(executed) => return executed,
+                Err(error) => Err(error),
+            }
+        }
         (Command::Undo { fault }, _) => undo_fault(host, command, fault),
         (_, Some(edits)) => execute_edits(host, command, &edits).map(|change| {
             host.with_undo_stack(|stack| stack.record_edits(command, &edits, change));
@@ -36,10 +38,11 @@ pub fn execute_undoable(host: &mut impl ClusterCommandHost, command: &Command) -
     ExecutedCommand { reply: result.unwrap_or_else(Reply::from), opposite: None }
 }
 
-/// Reverts the newest command that still has something to revert.
-fn undo_last(host: &mut impl ClusterCommandHost) -> Result<ExecutedCommand, CommandError> {
+/// Reverts the newest command that still has something to revert. With `is_for_fault` it passes over loads and readers.
+fn undo_last(host: &mut impl ClusterCommandHost, is_for_fault: bool) -> Result<ExecutedCommand, CommandError> {
     let entry = loop {
-        let mut entry = host.with_undo_stack(|stack| stack.pop()).ok_or(CommandError::NothingToUndo)?;
+        let entry = host.with_undo_stack(|stack| if is_for_fault { stack.pop_fault() } else { stack.pop() });
+        let mut entry = entry.ok_or(CommandError::NothingToUndo)?;
         if retain_pending_brokers(host, &mut entry) {
             break entry;
         }

@@ -69,7 +69,6 @@ impl SimObserver {
                 ..HostCapabilities::default()
             },
             quit_loses: None,
-            utc_offset_s: 0,
             cluster,
             brokers: world.brokers().map(|(id, node)| (*id, node.config.port)).collect(),
         };

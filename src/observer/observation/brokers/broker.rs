@@ -11,7 +11,9 @@ use crate::meter::{RateMeter, TimeSeriesRing};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, NodeName, OutageSummary, QuorumRoleView};
+use kafkarium_view::{
+    BrokerCard, BrokerState, FailoverSteps, FaultBadge, NextBrokerTimer, NodeName, OutageSummary, QuorumRoleView,
+};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -64,6 +66,18 @@ pub(crate) struct BrokerOutage {
     /// The same for `last_election_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) earliest_election_ms: Option<u64>,
+    /// `None` in older recordings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    repair: Option<OutageRepair>,
+}
+
+/// The later steps of an outage, as far as they have happened. Times are cluster times in milliseconds.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+struct OutageRepair {
+    fenced_at_ms: Option<u64>,
+    started_at_ms: Option<u64>,
+    in_sync_at_ms: Option<u64>,
+    missed_records: u64,
 }
 
 /// The observed state of one broker: the state of its process, its latest snapshot and its rates.
@@ -208,6 +222,7 @@ impl ObservedBroker {
                     disk_replaced_at_ms: None,
                     earliest_ms,
                     earliest_election_ms: None,
+                    repair: Some(OutageRepair::default()),
                 });
                 self.truncated_records = 0;
                 self.is_back = false;
@@ -312,6 +327,41 @@ impl ObservedBroker {
             outage.last_election_ms = outage.last_election_ms.max(at_ms);
             outage.earliest_election_ms = outage.earliest_election_ms.max(earliest_ms);
         }
+    }
+
+    /// Notes the steps of its outage that have happened by now. `lag` is the sum of the lags of its replicas, in records.
+    pub(crate) fn record_repair_steps(&mut self, at_ms: u64, lag: u64) {
+        let Some(BrokerOutage { back_at_ms, repair: Some(repair), .. }) = &mut self.outage else { return };
+        if repair.in_sync_at_ms.is_some() {
+            return;
+        }
+
+        let is_started = matches!(self.host_state, BrokerState::Starting | BrokerState::Running);
+        repair.started_at_ms = is_started.then(|| repair.started_at_ms.unwrap_or(at_ms));
+        repair.missed_records = repair.missed_records.max(lag);
+        // A new process is fenced until it has registered, which is not the fencing of the failed one.
+        if !is_started {
+            repair.fenced_at_ms = repair.fenced_at_ms.or(self.fenced_at_ms);
+        }
+        if back_at_ms.is_some() && !self.is_back {
+            repair.in_sync_at_ms = Some(at_ms);
+        }
+    }
+
+    pub(crate) fn failover_steps(&self) -> Option<FailoverSteps> {
+        let outage = self.outage.as_ref()?;
+        let repair = outage.repair?;
+        let repair_times = repair.started_at_ms.zip(repair.in_sync_at_ms);
+
+        Some(FailoverSteps {
+            broker: self.id,
+            state: outage.state.clone(),
+            fenced_after_ms: repair.fenced_at_ms.map(|fenced_ms| fenced_ms.saturating_sub(outage.at_ms)),
+            elected: outage.elected,
+            is_started: repair.started_at_ms.is_some(),
+            in_sync_after_ms: repair_times.map(|(started_ms, in_sync_ms)| in_sync_ms.saturating_sub(started_ms)),
+            missed_records: repair.missed_records,
+        })
     }
 
     pub(crate) fn availability(&self) -> BrokerAvailability {

@@ -307,6 +307,7 @@ impl ObservedBrokers {
                 node.is_back = false;
                 has_changed = true;
             }
+            node.record_repair_steps(timeline.now_ms(), partitions.broker_partition_counts(node.id).lagging_records);
         }
         has_changed
     }

@@ -14,8 +14,11 @@ pub use reader::AttachedGroupLag;
 pub(super) use reader::ClientReader;
 
 use crate::client_errors::ClientErrorLog;
+use crate::meter::RateMeter;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_view::OwnClient;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The period over which rates are averaged, in milliseconds.
 const RATE_WINDOW_MS: u64 = 1_000;
@@ -28,6 +31,8 @@ pub(crate) struct ObservedClients {
     is_without_quotas: bool,
     /// The host's own loads and consumers.
     own: Vec<OwnClient>,
+    /// The rate of each load, by its name.
+    load_rates: BTreeMap<Arc<str>, RateMeter>,
 }
 
 impl ObservedClients {
@@ -37,7 +42,7 @@ impl ObservedClients {
         errors: ClientErrorLog,
         is_without_quotas: bool,
     ) -> ObservedClients {
-        ObservedClients { traffic, errors, is_without_quotas, own: Vec::new() }
+        ObservedClients { traffic, errors, is_without_quotas, ..ObservedClients::default() }
     }
 
     /// The clients that write and read.
@@ -61,7 +66,14 @@ impl ObservedClients {
         &self.own
     }
 
-    pub(crate) fn set_own(&mut self, clients: Vec<OwnClient>) {
+    pub(crate) fn set_own(&mut self, mut clients: Vec<OwnClient>, now_ms: u64) {
+        let mut before = std::mem::take(&mut self.load_rates);
+        for load in clients.iter_mut().filter(|client| client.group.is_none()) {
+            let mut rate = before.remove(&load.name).unwrap_or_default();
+            rate.record(now_ms, load.acked);
+            load.acked_per_s = rate.per_second();
+            self.load_rates.insert(Arc::clone(&load.name), rate);
+        }
         self.own = clients;
     }
 

@@ -14,9 +14,6 @@ use kafkarium_view::{
 };
 use std::sync::Arc;
 
-/// The maximum number of groups that are listed as readers of a partition.
-const READERS_MAX: usize = 100;
-
 /// The lag of a group in an attached cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AttachedGroupLag {
@@ -107,16 +104,31 @@ impl<'a> ClientReader<'a> {
         lag.map_or(AttachedGroupLag::None, AttachedGroupLag::Records)
     }
 
+    /// Fills in the lags of the topics in view, and their numbers of records if `counts_records`.
+    pub(crate) fn add_records_and_lags(&self, rows: &mut [kafkarium_view::TopicRow], counts_records: bool) {
+        let lags = self.groups.worst_lags(rows.iter().map(|row| &row.name), self.time.at_ms);
+        for row in rows {
+            row.lag = lags.get(&row.name).copied().flatten();
+            if counts_records {
+                row.records = self.partitions.names_in_topic(&row.name).map(|name| self.record_count(name)).sum();
+            }
+        }
+    }
+
+    /// The offsets below the high watermark of a partition. Without a leader, the log of the last one counts.
+    fn record_count(&self, name: &PartitionName) -> Option<u64> {
+        let partition = self.partitions.by_name(&name.topic, name.partition)?;
+        let log = partition.replica_report(partition.state.leader.or(partition.last_leader)?)?;
+        Some(u64::try_from(partition.high_watermark? - log.log_start).unwrap_or(0))
+    }
+
     /// A partition with its replicas, and the groups that read it.
     pub(crate) fn partition_with_committed_offsets(
         &self,
         name: &PartitionName,
     ) -> Option<PartitionCommittedOffsetsView> {
         let row = self.partitions.by_name(&name.topic, name.partition)?.row(self.liveness);
-        Some(PartitionCommittedOffsetsView {
-            row,
-            groups: self.groups.committed_offsets_in_partition(name, READERS_MAX),
-        })
+        Some(PartitionCommittedOffsetsView { row, groups: self.groups.committed_offsets_in_partition(name) })
     }
 
     /// The groups and transactional ids.

@@ -45,7 +45,7 @@ impl Explainer<'_> {
     pub(super) fn event_step(&self, entry: &ClusterEvent) -> CausalExplanationStep {
         let sentence = self.describe_event(entry);
         // An attached console knows only between which two responses something happened.
-        let text = match self.timeline.format_event_time_range(entry, self.setup.utc_offset_s) {
+        let text = match self.timeline.format_event_time_range(entry, self.time_zone) {
             between if between.is_empty() => sentence,
             between => format!("{}{between}.", sentence.trim_end_matches('.')),
         };

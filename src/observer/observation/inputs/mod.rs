@@ -155,7 +155,7 @@ impl Observer {
 
     /// Sets the loads and consumers that the host runs.
     pub fn set_own_clients(&mut self, clients: Vec<kafkarium_view::OwnClient>) {
-        self.clients.set_own(clients);
+        self.clients.set_own(clients, self.timeline.now_ms());
     }
 
     /// Sets the losses of all producers, which include those of the ledger.

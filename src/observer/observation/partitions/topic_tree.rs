@@ -163,21 +163,25 @@ impl TopicTree {
             })
         };
 
+        let is_search = !request.filter.is_empty() && !request.filter.starts_with('!');
+        let selected = request.selected.as_ref().filter(|name| name.is_all_of_topic() || selected_rank.is_some());
+        let selected = selected.map(TopicKey::of);
+
+        let is_wanted = is_search || is_opened(&TopicKey::Internal) || selected == Some(TopicKey::Internal);
+        let hidden_rows = usize::from(request.hides_internal && !is_wanted && self.can_hide_internal());
+        let topic_rows = self.topics.len() - hidden_rows;
+
         // The opened topics get their rows first. Other topics of users expand by themselves as far as the table has space.
         let opened_rows: usize = self.topics.iter().filter(|(key, _)| is_opened(key)).map(|(_, sums)| sums.len()).sum();
-        let spare_rows = request.table_rows.saturating_sub(self.topics.len() + opened_rows);
+        let spare_rows = request.table_rows.saturating_sub(topic_rows + opened_rows);
         let candidates = self.topics.iter().take_while(|(key, _)| spare_rows > 0 && **key != TopicKey::Internal);
         let candidates: Vec<_> =
             candidates.map(|(key, sums)| (sums.severity(), if is_opened(key) { 0 } else { sums.len() })).collect();
         let fitting = topics_to_expand(&candidates, spare_rows);
 
-        let is_search = !request.filter.is_empty() && !request.filter.starts_with('!');
-        let selected = request.selected.as_ref().filter(|name| name.is_all_of_topic() || selected_rank.is_some());
-        let selected = selected.map(TopicKey::of);
-
         let mut window = TreeWindow::default();
         let mut rank = 0;
-        for (position, (key, sums)) in self.topics.iter().enumerate() {
+        for (position, (key, sums)) in self.topics.iter().enumerate().take(topic_rows) {
             let is_expanded = is_search || is_opened(key) || fitting.contains(&position);
 
             let start = window.total;
@@ -196,6 +200,12 @@ impl TopicTree {
             rank += sums.len();
         }
         window
+    }
+
+    /// Whether there are internal topics, which come last, and a user's topic is in a state that is at least as bad.
+    fn can_hide_internal(&self) -> bool {
+        let Some(internal) = self.topics.get(&TopicKey::Internal) else { return false };
+        self.topics.iter().any(|(key, sums)| *key != TopicKey::Internal && sums.severity() <= internal.severity())
     }
 
     /// Its approximate size in memory, without what it shares with another.

@@ -310,6 +310,8 @@ impl ObservedTopics {
             records_per_s: topic.records_per_s,
             rate_history: topic.rates.newest_samples(request.spark_samples),
             bytes: Some(topic.bytes),
+            records: None,
+            lag: None,
             cleanup: cleanup.join(","),
             changed: own.map_or(0, |own| u32::try_from(own.len()).unwrap_or(u32::MAX)),
             has_settings: true,

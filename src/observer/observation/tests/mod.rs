@@ -73,7 +73,6 @@ impl FakeHost {
             bootstrap_servers: "localhost:9092".into(),
             can: HostCapabilities::default(),
             quit_loses: None,
-            utc_offset_s: 0,
             cluster,
             brokers: ids.iter().map(|id| (*id, 9_091 + u16::try_from(id.0).expect("small"))).collect(),
         };

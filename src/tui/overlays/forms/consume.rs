@@ -4,13 +4,13 @@ use super::{TOPIC, topic_field, topic_requests, topic_suggestions, validate_exis
 use crate::msg::{Cmd, DialogResponse};
 use crate::overlays::form::{Field, Form, FormContent, Validation};
 use kafkarium_command::quote_word;
-use kafkarium_view::{ClusterView, TailStart};
+use kafkarium_view::{ClusterView, TailStart, TopicTailRequest};
 use std::sync::Arc;
 
 const WATCH: &str = "just watch";
 const MEMBERS: &str = "members of a group";
 const START: &str = "the start";
-const LAST: &str = "the last 20";
+const LAST: &str = "the newest";
 const NEW: &str = "new records only";
 const MEMBERS_MAX: u64 = 12;
 
@@ -116,7 +116,8 @@ impl FormContent for ConsumeForm {
             NEW => TailStart::End,
             _ => TailStart::Last(20),
         };
-        DialogResponse::close_with(Cmd::OpenRecords(form.value(TOPIC).to_owned(), from))
+        let topic = form.value(TOPIC).to_owned();
+        DialogResponse::close_with(Cmd::OpenRecords(TopicTailRequest { topic, from, ..TopicTailRequest::default() }))
     }
 
     fn changes_cluster(&self, form: &Form) -> bool {

@@ -1,10 +1,12 @@
-//! The form that saves the latest commands as a lesson.
+//! The forms that write a file: the latest commands as a lesson, or records.
 
 use crate::commands::is_valid_lesson_name;
-use crate::msg::Cmd;
+use crate::msg::{Cmd, DialogResponse};
 use crate::overlays::form::{Field, Form, FormContent, Validation};
+use kafkarium_view::{RecordFileFormat, SaveRecordsRequest, TopicTailRequest};
 
 const OVERWRITE: &str = "write over it";
+const JSON: &str = "json";
 
 #[derive(Debug)]
 struct SaveLessonForm;
@@ -46,6 +48,61 @@ impl FormContent for SaveLessonForm {
 
     fn requests(&self, _: &Form) -> Vec<Cmd> {
         Vec::new()
+    }
+
+    fn changes_cluster(&self, _: &Form) -> bool {
+        false
+    }
+}
+
+#[derive(Debug)]
+struct SaveRecordsForm(TopicTailRequest);
+
+pub(crate) fn save_records_form(records: TopicTailRequest) -> Form {
+    let fields = vec![
+        Field::text(
+            "file",
+            format!("{}.jsonl", records.topic),
+            "A new file, for all records that match, from the start that you chose.",
+        ),
+        Field::choice(
+            "format",
+            &[JSON, "text"],
+            0,
+            "As consume --output: json has every part of a record, text its value.",
+        ),
+    ];
+    Form::new(SaveRecordsForm(records), fields)
+}
+
+impl FormContent for SaveRecordsForm {
+    fn title(&self, _: &Form) -> String {
+        "Save the records".to_owned()
+    }
+
+    fn verb(&self, _: &Form) -> &'static str {
+        "save"
+    }
+
+    fn validate(&self, form: &Form, label: &str) -> Validation {
+        match (label, form.value(label)) {
+            ("file", "") => Validation::Invalid("needs a name".to_owned()),
+            _ => Validation::Valid,
+        }
+    }
+
+    fn command_lines(&self, _: &Form) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn requests(&self, _: &Form) -> Vec<Cmd> {
+        Vec::new()
+    }
+
+    fn submit(&self, form: &Form) -> DialogResponse {
+        let format = if form.value("format") == JSON { RecordFileFormat::Json } else { RecordFileFormat::Text };
+        let path = form.value("file").into();
+        DialogResponse::close_with(Cmd::SaveRecords(SaveRecordsRequest { records: self.0.clone(), format, path }))
     }
 
     fn changes_cluster(&self, _: &Form) -> bool {

@@ -1,16 +1,23 @@
 //! The pages of the help, one for each screen: its keys and its explanation.
 
 use crate::screen::Screen;
-use crate::screens::{ScreenSpec, records};
+use crate::screens::{ScreenSpec, broker, records};
 
-/// Every page, in the order of the tabs; that of records follows that of topics.
-pub const ALL: [&ScreenSpec; Screen::ALL.len() + 1] = {
-    let mut all = [&records::SPEC; Screen::ALL.len() + 1];
+/// Every page, in the order of the tabs. Those without a tab follow the screen that they replace.
+pub const ALL: [&ScreenSpec; Screen::ALL.len() + 3] = {
+    let mut all = [&records::SPEC; Screen::ALL.len() + 3];
     let mut screen = 0;
     let mut place = 0;
     while screen < Screen::ALL.len() {
         all[place] = Screen::ALL[screen].spec();
-        place += if matches!(Screen::ALL[screen], Screen::Topics) { 2 } else { 1 };
+        place += 1;
+        if matches!(Screen::ALL[screen], Screen::Cluster) {
+            all[place] = &broker::SPEC;
+            place += 1;
+        } else if matches!(Screen::ALL[screen], Screen::Topics) {
+            all[place + 1] = &records::RECORD_SPEC;
+            place += 2;
+        }
         screen += 1;
     }
     all

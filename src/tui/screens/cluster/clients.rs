@@ -1,4 +1,4 @@
-//! Draws the rows of the Cluster screen below the partitions: consumer groups, and the errors that clients receive.
+//! Draws the rows of the Cluster screen below the partitions: the console's own clients, consumer groups, and the errors that clients receive.
 //!
 //! ```text
 //!  GROUP        STATE     MEMBERS  READS     LAG IN RECORDS
@@ -9,8 +9,9 @@
 //! ```
 
 use super::layout::ClusterLayout;
+use super::own_clients;
 use super::state::ClientRow;
-use super::update::{ERRORS, GROUPS};
+use super::update::{ERRORS, GROUPS, OWN_CLIENTS};
 use crate::list::{Cell, Column, List, ListFocus, ListSpec};
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_record_age, mark_lower_bound, pluralize};
@@ -27,21 +28,26 @@ fn groups(view: &ClusterView) -> &[GroupSummary] {
     view.group_summaries.as_ref().map_or(&[], |groups| &groups.rows)
 }
 
-/// The groups and errors that have a row.
+/// The console's clients, whose rows scroll, and the groups and errors that have a row.
 pub(super) fn selectable_rows(layout: &ClusterLayout, view: &ClusterView) -> Vec<ClientRow> {
     let group_rows = layout.groups.height.saturating_sub(1);
     let error_rows = layout.errors.height - u16::from(layout.errors.height > 1);
     let groups = groups(view).iter().take(group_rows.into()).map(|group| ClientRow::Group(group.row.name.clone()));
     let errors = view.health.client_errors.iter().take(error_rows.into());
-    groups.chain(errors.map(|error| ClientRow::Error(error.key.clone()))).collect()
+    let own = view.own_clients.iter().filter(|_| !layout.own_clients.is_empty()).map(ClientRow::of_own_client);
+    own.chain(groups).chain(errors.map(|error| ClientRow::Error(error.key.clone()))).collect()
 }
 
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, layout: &ClusterLayout) {
     let (selected_group, selected_error) = match model.cluster.focused_client_row() {
         Some(ClientRow::Group(name)) => (groups(view).iter().position(|group| group.row.name == *name), None),
         Some(ClientRow::Error(key)) => (None, view.health.client_errors.iter().position(|error| error.key == *key)),
-        None => (None, None),
+        Some(ClientRow::Load(_) | ClientRow::Consumer(_)) | None => (None, None),
     };
+
+    let is_selected = |client: &_| Some(&ClientRow::of_own_client(client)) == model.cluster.focused_client_row();
+    let list = List::new(own_clients::columns(view), &view.own_clients);
+    draw_list(pen, list, &OWN_CLIENTS, view.own_clients.iter().position(is_selected), layout.own_clients);
 
     let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
     let is_denied = missing.any(|missing| missing.kind == AttachedClusterDataKind::Groups);

@@ -1,6 +1,6 @@
 //! The keys of the Cluster screen.
 
-use super::{ClusterPane, scene, update};
+use super::{ClusterPane, own_clients, scene, update};
 use crate::key_binding::{
     KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, label_if, pause_hint_binding,
 };
@@ -24,11 +24,20 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("↵", "open the row", update::open_selected)
         .with_hint(6, "↵", |model| label_if(has_rows(model), "details"))
         .in_menu_if(has_rows),
-    KILL.with_hint(1, "K", |model| label_if(!is_selected_broker_dead(model), "kill")),
+    KILL.with_hint(1, "K", |model| label_if(is_on_client(model) || !is_selected_broker_dead(model), "kill")),
+    key_binding("Q", "stop the selected client", own_clients::stop_selected)
+        .with_requirement(KeyBindingRequirement::Cluster)
+        .live_only()
+        .with_hint(0, "Q", |model| label_if(is_on_client(model), "stop")),
+    hint_only_binding("S", 1, |model| label_if(is_on_client(model), changes::suspend_hint(model)))
+        .with_requirement(KeyBindingRequirement::Faults),
+    key_binding("b", "the page of the broker", crate::screens::broker::open)
+        .with_hint(7, "b", |_| "broker page")
+        .in_menu_if(|model| !is_on_client(model)),
     RESTART.with_hint(2, "R", |model| label_if(is_selected_broker_dead(model), "start")),
     hint_only_binding("R", 7, |model| label_if(!is_selected_broker_dead(model), "restart"))
         .with_requirement(KeyBindingRequirement::Faults),
-    SUSPEND.with_hint(10, "S", changes::suspend_hint),
+    SUSPEND.with_hint(10, "S", |model| label_if(!is_on_client(model), changes::suspend_hint(model))),
     POWER_LOSS,
     CUT.with_hint(11, "X", |_| "cut"),
     PRODUCE.with_hint(3, "p", |model| label_if(has_rows(model), "produce")),
@@ -40,7 +49,8 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("L", "next layer of the scene", scene::add_layer)
         .with_hint(5, "L", |model| label_if(model.cluster.shows_scene, "layer")),
     DELETE_TOPIC,
-    DEMO,
+    DEMO.in_menu_if(|model| model.view.own_clients.iter().all(|client| &*client.name != "demo")),
+    key_binding("i", "show internal topics", update::toggle_internal_topics),
     key_binding("s", "sort", update::cycle_sort)
         .with_commands(&["sort"])
         .with_hint(12, "s", |model| label_if(has_table(model), "sort")),
@@ -54,6 +64,10 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("Esc", "", update::go_back)
         .with_hint(0, "Esc", |model| label_if(!model.cluster.list.filter.is_empty(), "show all")),
 ];
+
+fn is_on_client(model: &Model) -> bool {
+    own_clients::selected(model).is_some()
+}
 
 fn has_rows(model: &Model) -> bool {
     model.view.rows.total > 0

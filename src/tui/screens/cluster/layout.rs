@@ -1,7 +1,7 @@
 //! The positions of the parts of the Cluster screen, which drawing and the mouse share.
 //!
 //! ```text
-//! (controllers) │ brokers │ (headings) │ topics and partitions │ groups │ (errors) │ (scene) │ (legend)
+//! (controllers) │ brokers │ (headings) │ topics and partitions │ (own clients) │ groups │ (errors) │ (scene) │ (legend)
 //! ```
 //! Invariants: a wider terminal never shows less. Errors take no row from partitions or groups, so no row moves when they appear.
 
@@ -20,7 +20,7 @@ const IN_SYNC_CELLS: u16 = 5;
 const RATE_CELLS: u16 = 7;
 pub(super) const OFFSETS_CELLS: u16 = 23;
 /// From this height of the body on, brokers have cards.
-const CARDS_FROM_ROWS: u16 = 34;
+const CARDS_FROM_ROWS: u16 = 33;
 /// From this height of the body on, headings have a row of their own, and blank rows separate the parts.
 const SPACIOUS_FROM_ROWS: u16 = 24;
 
@@ -155,6 +155,8 @@ pub(super) struct ClusterLayout {
     pub widest_name: u16,
     /// How many rows the table can show without scrolling.
     pub table_capacity: u16,
+    /// The console's loads and consumers with their heading.
+    pub own_clients: Rect,
     /// The groups with their heading.
     pub groups: Rect,
     /// The errors of clients, with a heading if there is more than one row.
@@ -192,9 +194,15 @@ impl ClusterLayout {
         let group_count = view.group_summaries.as_ref().map_or(0, |groups| to_rows(groups.rows.len()));
         let group_rows =
             if group_count == 0 && frame.is_lesson_view { 0 } else { 1 + group_count.min(reserved_group_rows(frame)) };
+        let own_count = if frame.is_lesson_view || is_dense { 0 } else { to_rows(view.own_clients.len()) };
+        let own_reserved = own_count.min((reserved_group_rows(frame) / 2).max(1));
+        let own_rows = if own_count == 0 { 0 } else { 1 + own_reserved + gap };
         // A lesson is about its partitions, so the other parts get only the rows that these leave.
-        let reserved =
-            if is_dense || frame.is_lesson_view { 0 } else { gap + group_rows + if has_cards { 3 } else { 1 } };
+        let reserved = if is_dense || frame.is_lesson_view {
+            0
+        } else {
+            gap + own_rows + group_rows + if has_cards { 3 } else { 1 }
+        };
         let available = body.bottom().saturating_sub(table_y + reserved);
         let name_rows = u16::from(widest_name > widths.name && available > 1);
         let table_capacity = available - name_rows;
@@ -202,11 +210,14 @@ impl ClusterLayout {
         let table = part(table_y, to_rows(view.rows.total).max(1).min(available - footer_rows));
         let footer = part(table.bottom(), footer_rows);
 
-        // Further groups get the rows that the table does not need.
+        // Further clients and groups get the rows that the table does not need.
+        let unused_rows = available - table.height - footer_rows;
+        let more_own = (own_count - own_reserved).min(unused_rows);
         let more_groups = group_count
             .saturating_sub(reserved_group_rows(frame))
-            .min((available - table.height - footer_rows).saturating_sub(ERROR_ROWS));
-        let groups = part(footer.bottom() + gap, group_rows + more_groups);
+            .min((unused_rows - more_own).saturating_sub(ERROR_ROWS));
+        let own_clients = part(footer.bottom() + gap, own_rows.saturating_sub(gap) + more_own);
+        let groups = part(own_clients.y + own_rows + more_own, group_rows + more_groups);
         let groups = if groups.height < group_rows.min(2) { Rect { height: 0, ..groups } } else { groups };
 
         let error_rows =
@@ -242,6 +253,7 @@ impl ClusterLayout {
             footer,
             widest_name,
             table_capacity,
+            own_clients,
             groups,
             errors,
             scene,

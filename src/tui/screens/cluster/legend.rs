@@ -6,7 +6,6 @@
 use super::layout::ClusterLayout;
 use super::partitions::PartitionTable;
 use crate::glyphs;
-use crate::numbers::format_count;
 use crate::pen::{Pen, width};
 use crate::scene::Scene;
 use crate::theme::ColorRole;
@@ -92,7 +91,7 @@ pub(super) fn draw(
     let mut legend = Legend::default();
     // The sparklines of the brokers have the symbol of the bars too.
     if has_glyph(pen.buffer, layout.table, glyphs::LAG) {
-        legend.add(glyphs::LAG, ColorRole::Lag, &format!("replica lag, 0 to {} records", format_count(table.scale)));
+        legend.add(glyphs::LAG, ColorRole::Lag, "replica lag, on a logarithmic scale");
     }
     legend.add_states(view, layout, table);
     legend.add(glyphs::COLLAPSED, ColorRole::Dim, "collapsed");

@@ -6,6 +6,7 @@ mod help;
 mod keys;
 mod layout;
 mod legend;
+pub(crate) mod own_clients;
 mod partitions;
 mod scene;
 mod state;
@@ -21,7 +22,6 @@ pub(crate) use update::{select_adjacent_event, select_partition, sort_by, table_
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
-use crate::update::changes;
 
 /// The name, keys and handlers of the Cluster screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
@@ -35,7 +35,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     on_view: update::on_new_view,
     on_cluster_change: |model| model.cluster = ClusterScreen::default(),
     match_count: |model| Some(model.view.rows.total),
-    actions: changes::broker_and_partition_actions,
+    actions: own_clients::actions,
     on_move: update::on_navigation_key,
     on_click: update::on_click,
     draw: view::draw,

@@ -17,6 +17,7 @@ use crate::numbers::{UNKNOWN, format_count, format_duration, format_lag, format_
 use crate::pen::{Pen, styled, truncate_middle, width};
 use crate::screen::Screen;
 use crate::theme::{ColorRole, ThemeBackgroundRole};
+use crate::widgets::lag_bar;
 use crate::widgets::mark::{self, StatusIndicator};
 use kafkarium_view::{
     BrokerCard, BrokerId, BrokerReplicaCounts, ClusterView, PartitionRow, PartitionRowOrder, PartitionSeverity,
@@ -31,18 +32,14 @@ const FLASH_MS: u64 = 450;
 const FLASH_PHASE_MS: u64 = 150;
 /// How long a leader counts as new, in milliseconds.
 const NEW_LEADER_MS: u64 = 30_000;
-/// The smallest scale of the bars, in records. It grows by a factor of four, so it changes rarely.
-const SCALE_MIN: u64 = 64;
 
-/// The visible rows with the scale of their bars.
+/// The visible rows.
 pub(super) struct PartitionTable<'a> {
     model: &'a Model,
     view: &'a ClusterView,
     layout: &'a ClusterLayout,
     /// Each with its index.
     rows: Vec<(usize, &'a PartitionRow)>,
-    /// The lag of a full bar, in records.
-    pub(super) scale: u64,
 }
 
 /// The lag of a replica, without the records that are written between the reports of two brokers.
@@ -66,13 +63,7 @@ impl<'a> PartitionTable<'a> {
     pub(super) fn new(model: &'a Model, view: &'a ClusterView, layout: &'a ClusterLayout) -> PartitionTable<'a> {
         let visible = layout.visible_rows(model.cluster.list.first, view.rows.total);
         let rows = (view.rows.first..).zip(&view.rows.rows).filter(|(index, _)| visible.contains(index)).collect();
-        let mut table = PartitionTable { model, view, layout, rows, scale: SCALE_MIN };
-
-        let largest = layout.columns.iter().map(|column| table.largest_lag(column)).max().unwrap_or(0);
-        while table.scale < largest {
-            table.scale = table.scale.saturating_mul(4);
-        }
-        table
+        PartitionTable { model, view, layout, rows }
     }
 
     pub(super) fn rows(&self) -> impl Iterator<Item = &'a PartitionRow> {
@@ -334,7 +325,7 @@ impl<'a> PartitionTable<'a> {
         let theme = pen.theme;
         let is_wide = cell.width >= 24;
         let full_bar = if cell.width < 9 { 0 } else { cell.width.saturating_sub(if is_wide { 14 } else { 8 }).max(2) };
-        let cells = (u128::from(lag) * u128::from(full_bar)).div_ceil(self.scale.into()) as u16;
+        let cells = lag_bar::length(lag, full_bar);
         let x = pen.draw_text(cell.x, cell.y, 1, state.glyph, theme.fg(state.role)) + 1;
         pen.draw_repeated_glyph(x, cell.y, cells, glyphs::LAG, theme.fg(ColorRole::Lag));
 

@@ -26,7 +26,11 @@ impl Model {
             let partition = PartitionName::new(topic, 0);
             return Some(SceneOptions { partition, layers: layers.clone(), selected_broker: None, reduced_motion });
         }
-        if self.screen == Screen::Cluster && self.cluster.shows_scene { self.scene_of_selection() } else { None }
+        if self.screen == Screen::Cluster && self.cluster.shows_scene && self.cluster.broker_page.is_none() {
+            self.scene_of_selection()
+        } else {
+            None
+        }
     }
 
     /// The scene of the selected partition.

@@ -1,7 +1,7 @@
 //! The state of the Cluster screen.
 
 use crate::list::ListState;
-use kafkarium_view::{BrokerId, ClientErrorKey, ExplanationSubject, PartitionName, PartitionRowOrder};
+use kafkarium_view::{BrokerId, ClientErrorKey, ExplanationSubject, OwnClient, PartitionName, PartitionRowOrder};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -15,20 +15,30 @@ pub enum ClusterPane {
     #[default]
     Matrix,
     Timeline,
-    /// Groups, and the errors of clients.
+    /// The console's own clients, groups, and the errors of clients.
     Clients,
 }
 
 /// A row below the partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientRow {
+    /// One of the console's loads, by its name.
+    Load(Arc<str>),
+    /// One of its consumers.
+    Consumer(Arc<str>),
     Group(Arc<str>),
     Error(ClientErrorKey),
 }
 
 impl ClientRow {
+    pub(crate) fn of_own_client(client: &OwnClient) -> ClientRow {
+        let name = Arc::clone(&client.name);
+        if client.group.is_some() { ClientRow::Consumer(name) } else { ClientRow::Load(name) }
+    }
+
     pub(crate) fn explanation_subject(&self) -> ExplanationSubject {
         match self {
+            ClientRow::Load(_) | ClientRow::Consumer(_) => ExplanationSubject::Headline,
             ClientRow::Group(name) => ExplanationSubject::Group(Arc::clone(name)),
             ClientRow::Error(key) => ExplanationSubject::ClientError(key.clone()),
         }
@@ -53,6 +63,10 @@ pub struct ClusterScreen {
     pub sort: PartitionRowOrder,
     /// Every row for partitions (`z`).
     pub dense: bool,
+    /// The internal topics have a row, also if they have no problem of their own (`i`).
+    pub shows_internal: bool,
+    /// The page of the selected broker replaces the table (`b`).
+    pub broker_page: Option<crate::screens::broker::BrokerPage>,
     /// The scene replaces the table (`v`).
     pub shows_scene: bool,
     /// How many layers the scene has (`L`).
@@ -78,6 +92,8 @@ impl Default for ClusterScreen {
             broker: None,
             sort: PartitionRowOrder::Topic,
             dense: false,
+            shows_internal: false,
+            broker_page: None,
             shows_scene: false,
             scene_layers: 0,
             window_ms: WINDOW_MS,

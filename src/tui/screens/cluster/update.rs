@@ -31,6 +31,14 @@ pub(super) static PARTITIONS: ListSpec = ListSpec {
     },
 };
 
+pub(super) static OWN_CLIENTS: ListSpec = ListSpec {
+    cursor: |_| None,
+    select: |model, index| {
+        select_client_row(model, model.view.own_clients.get(index).map(ClientRow::of_own_client));
+        Vec::new()
+    },
+};
+
 pub(super) static GROUPS: ListSpec = ListSpec {
     cursor: |_| None,
     select: |model, index| {
@@ -51,7 +59,7 @@ pub(super) static ERRORS: ListSpec = ListSpec {
 
 /// Opens the screen as it was; if it is open already, goes one step back.
 pub(super) fn open_or_go_back(model: &mut Model) -> Vec<Cmd> {
-    if model.screen == Screen::Cluster {
+    if model.cluster.broker_page.take().is_none() && model.screen == Screen::Cluster {
         return go_back(model);
     }
     model.screen = Screen::Cluster;
@@ -83,6 +91,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 /// Selects a partition in the list, which may be filtered.
 pub(crate) fn select_partition(model: &mut Model, name: PartitionName, filter: &str) {
     model.screen = Screen::Cluster;
+    model.cluster.broker_page = None;
     model.cluster.focus_partitions();
     model.cluster.list.set_filter(filter);
     model.cluster.list.select_item(name);
@@ -163,6 +172,9 @@ pub(super) fn on_navigation_key(model: &mut Model, to: SelectionMove) -> Vec<Cmd
             select_adjacent_event(model, to == SelectionMove::Right);
             return Vec::new();
         }
+        if super::own_clients::selected(model).is_some() {
+            model.cluster.focus_partitions();
+        }
         return changes::select_adjacent_broker(model, to == SelectionMove::Right);
     }
     let view = Arc::clone(&model.view);
@@ -198,6 +210,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
             model.groups.pane = groups::GroupsPane::List;
             return Vec::new();
         }
+        Some(ClientRow::Load(_) | ClientRow::Consumer(_)) => return changes::open_actions(model),
         Some(ClientRow::Error(_)) => return press_key(model, "w"),
         None if model.cluster.pane == ClusterPane::Timeline || model.cluster.list.selected.is_none() => {
             return changes::open_actions(model);
@@ -268,9 +281,28 @@ pub(super) fn toggle_dense_layout(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Starts the demo workload in an empty cluster.
+/// Starts the demo workload. In a cluster that has only other topics, the first press shows what it would do.
 pub(super) fn start_demo_workload(model: &mut Model) -> Vec<Cmd> {
-    if model.shows_welcome_page() { vec![Cmd::Run("demo".into())] } else { Vec::new() }
+    let is_demo_topic = |row: &PartitionRow| DEMO_TOPICS.iter().any(|(topic, _)| *topic == &*row.name.topic);
+    if model.shows_welcome_page() || model.view.rows.rows.iter().any(is_demo_topic) {
+        return vec![Cmd::Run("demo".into())];
+    }
+    changes::preview_or_run(model, "d", "demo".into(), true)
+}
+
+/// Shows the row of the internal topics, or hides it.
+pub(super) fn toggle_internal_topics(model: &mut Model) -> Vec<Cmd> {
+    let cluster = &mut model.cluster;
+    cluster.shows_internal = !cluster.shows_internal;
+
+    // A row that is selected or expanded stays.
+    if !cluster.shows_internal {
+        cluster.expanded_topics.retain(|topic| !kafkarium_view::is_internal(topic));
+        if cluster.list.selected.as_ref().is_some_and(PartitionName::is_internal) {
+            select_row(model, 0);
+        }
+    }
+    Vec::new()
 }
 
 /// A click on a broker, or on a row of the table.
@@ -351,7 +383,9 @@ pub(super) fn on_new_view(model: &mut Model) -> Vec<Cmd> {
         // Topics were collapsed or deleted.
         model.cluster.list.first = model.cluster.list.first.min(rows.total.saturating_sub(layout.table.height.into()));
         if model.cluster.focused_client_row().is_some_and(|row| !client_rows(model).contains(row)) {
-            select_client_row(model, client_rows(model).pop());
+            // After a client has ended, `K` must not act on one that the user has not selected.
+            let is_own = matches!(model.cluster.client_row, Some(ClientRow::Load(_) | ClientRow::Consumer(_)));
+            select_client_row(model, client_rows(model).pop().filter(|_| !is_own));
         }
     }
     Vec::new()

@@ -16,6 +16,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("Tab", "next pane", |model| update::cycle_pane(model, true))
         .with_hint(2, "Tab", |model| label_if(update::panes(model).len() > 1, "pane")),
     key_binding("⇧Tab", "", |model| update::cycle_pane(model, false)),
+    key_binding("b", "the record at its offset", update::open_committed_record)
+        .with_requirement(KeyBindingRequirement::Cluster)
+        .live_only()
+        .with_hint(3, "b", |model| label_if(has_partition(model), "next record"))
+        .in_menu_if(has_partition),
     key_binding("R", "reset offsets", update::open_reset_offsets_form)
         .with_requirement(KeyBindingRequirement::Change)
         .live_only()
@@ -50,6 +55,10 @@ fn is_on_group(model: &Model) -> bool {
 
 fn is_on_group_or_partition(model: &Model) -> bool {
     is_on_group(model) || model.groups.pane == Partitions
+}
+
+fn has_partition(model: &Model) -> bool {
+    is_on_group_or_partition(model) && update::selected_topic(model).is_some()
 }
 
 fn enter_hint(model: &Model) -> &'static str {

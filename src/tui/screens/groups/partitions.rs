@@ -13,7 +13,7 @@ use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_offset, format_record_age, mark_lower_bound};
 use crate::pen::Pen;
 use crate::theme::ColorRole;
-use crate::widgets::sparkline;
+use crate::widgets::{lag_bar, sparkline};
 use kafkarium_view::{GroupDetail, GroupMember, GroupPartitionView};
 use ratatui::layout::Rect;
 
@@ -74,10 +74,9 @@ fn lag_columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
         columns.push(Column::word("REPLICA", |partition: &&GroupPartitionView| replica_cell(partition)).priority(3));
     }
 
-    let largest = group.partitions.iter().filter_map(GroupPartitionView::lag).max().unwrap_or(0).max(1);
-    let draw_bar = move |pen: &mut Pen<'_>, partition: &&GroupPartitionView, area: Rect| {
+    let draw_bar = |pen: &mut Pen<'_>, partition: &&GroupPartitionView, area: Rect| {
         let Some(lag) = partition.lag() else { return };
-        let cells = u16::try_from(u128::from(lag) * u128::from(area.width) / u128::from(largest)).unwrap_or(area.width);
+        let cells = lag_bar::length(lag, area.width);
         pen.draw_repeated_glyph(area.x, area.y, area.width, "─", pen.theme.fg(ColorRole::Line));
         pen.draw_repeated_glyph(area.x, area.y, cells, glyphs::LAG, pen.theme.fg(lag_role(Some(lag)).dimmed()));
     };

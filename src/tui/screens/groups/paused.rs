@@ -8,7 +8,7 @@ use kafkarium_view::{ClusterView, FaultKind, GroupDetail, GroupMember};
 use std::sync::Arc;
 
 /// The paused consumers of one group, or of all, the newest first.
-pub(super) fn paused_consumers<'a>(view: &'a ClusterView, group: Option<&'a str>) -> impl Iterator<Item = &'a str> {
+pub(crate) fn paused_consumers<'a>(view: &'a ClusterView, group: Option<&'a str>) -> impl Iterator<Item = &'a str> {
     view.faults
         .iter()
         .filter(|fault| fault.kind == FaultKind::ConsumerPaused)

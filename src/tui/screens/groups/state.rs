@@ -1,7 +1,7 @@
 //! The state of the Groups screen.
 
 use crate::list::ListState;
-use kafkarium_view::{GroupMember, PartitionName};
+use kafkarium_view::{GroupMember, GroupRanks, PartitionName};
 use std::sync::Arc;
 
 /// The pane that has the keyboard focus.
@@ -22,6 +22,8 @@ pub enum GroupsPane {
 pub struct GroupsScreen {
     /// The groups.
     pub list: ListState<Arc<str>>,
+    /// Their order when it was frozen.
+    pub ranks: Option<Arc<GroupRanks>>,
     /// The pane that has the keyboard focus.
     pub pane: GroupsPane,
     /// The members by their ids. A paused consumer is selected by its client id, because it loses its member id.
@@ -39,7 +41,8 @@ pub struct GroupsScreen {
 impl Default for GroupsScreen {
     fn default() -> GroupsScreen {
         GroupsScreen {
-            list: ListState::sorted_by("GROUP", false),
+            list: ListState::sorted_by(super::view::STATE_HEADING, false),
+            ranks: None,
             pane: GroupsPane::List,
             members: ListState::default(),
             is_member_open: false,

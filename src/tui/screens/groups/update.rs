@@ -18,7 +18,9 @@ use crate::screens::partition;
 use crate::update::actions::{dismiss_notices, open_form, show_refusal, show_toast};
 use crate::update::changes;
 use kafkarium_command::{Command, ConsumeCommand, GroupCommand, quote_word};
-use kafkarium_view::{GroupDetail, GroupMember, GroupPartitionView, GroupsScreenData, TransactionRow};
+use kafkarium_view::{
+    GroupDetail, GroupMember, GroupPartitionView, GroupsScreenData, TailStart, TopicTailRequest, TransactionRow,
+};
 use std::sync::Arc;
 
 pub(super) static GROUPS: ListSpec = ListSpec {
@@ -26,6 +28,7 @@ pub(super) static GROUPS: ListSpec = ListSpec {
     select: |model, index| {
         let name = model.view.groups.as_ref().and_then(|groups| group_name_at(groups, index));
         model.groups.list.select_index(index, name);
+        freeze_order(model);
         model.groups.pane = GroupsPane::List;
         model.groups.reset_details();
         Vec::new()
@@ -63,6 +66,21 @@ pub(super) static TRANSACTIONS: ListSpec = ListSpec {
         Vec::new()
     },
 };
+
+/// Opens the screen, and sorts the groups again.
+pub(super) fn open_sorted(model: &mut Model) -> Vec<Cmd> {
+    model.screen = Screen::Groups;
+    model.groups.list.is_order_frozen = false;
+    Vec::new()
+}
+
+/// Keeps the groups in the order of the last view.
+fn freeze_order(model: &mut Model) {
+    if let Some(ranks) = model.view.groups.as_ref().and_then(|groups| groups.ranks.clone()) {
+        model.groups.ranks = Some(ranks);
+        model.groups.list.is_order_frozen = true;
+    }
+}
 
 /// The name of the group at an index, if the view has it.
 fn group_name_at(groups: &GroupsScreenData, index: usize) -> Option<Arc<str>> {
@@ -108,6 +126,22 @@ pub(super) fn open_reset_offsets_form(model: &mut Model) -> Vec<Cmd> {
 
     let form = group_reset_form(&group.name, topics, &target);
     open_form(model, form)
+}
+
+/// Opens the records of the selected partition at the group's committed offset: the first one that it has not processed.
+pub(super) fn open_committed_record(model: &mut Model) -> Vec<Cmd> {
+    let Some(partition) = selected_partition(model) else { return Vec::new() };
+    let Some(offset) = partition.committed else {
+        let reason = format!("The group has no known offset in {}.", partition.name);
+        return show_refusal(model, &reason);
+    };
+
+    vec![Cmd::OpenRecords(TopicTailRequest {
+        topic: partition.name.topic.to_string(),
+        from: TailStart::Offset(offset),
+        partitions: vec![partition.name.partition],
+        ..TopicTailRequest::default()
+    })]
 }
 
 /// The topics that a group reads, that of the selected partition first.
@@ -294,7 +328,27 @@ fn select_shown_member(model: &mut Model) {
 /// A new view has the name of a selected group beyond the last window. An empty pane loses the keys.
 pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
-    let Some(groups) = &view.groups else { return Vec::new() };
+    let Some(groups) = &view.groups else {
+        model.groups.list.is_order_frozen = false;
+        return Vec::new();
+    };
+
+    // An attached cluster has no order until it has measured the lags. Until then, the first row stays selected.
+    let list = &mut model.groups.list;
+    let is_measuring =
+        view.host.attached.as_ref().is_some_and(|status| status.is_loading || status.unmeasured_groups > 0);
+    let is_untouched = list.index == 0 && !list.is_index_pending && model.groups.pane == GroupsPane::List;
+    if groups.ranks.is_some()
+        && is_measuring
+        && is_untouched
+        && model.overlays.is_empty()
+        && model.screen == Screen::Groups
+    {
+        list.selected = None;
+    } else if groups.known > 0 {
+        freeze_order(model);
+    }
+
     if let Some(group) = &groups.detail {
         paused::update_rows(&mut model.groups, &view, group);
     }

@@ -23,8 +23,11 @@ use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, stack};
 use crate::widgets::sparkline;
-use kafkarium_view::{ClusterView, GroupDetail, GroupRow, GroupState, GroupsScreenData};
+use kafkarium_view::{ClusterView, GroupDetail, GroupRow, GroupState, GroupsScreenData, GroupsViewParameters};
 use ratatui::layout::Rect;
+
+/// The heading of the order that the screen starts with: the worst group first.
+pub(super) const STATE_HEADING: &str = "STATE";
 
 /// The panes from top to bottom, as indexes of their areas.
 const LIST: usize = 0;
@@ -85,11 +88,12 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
             Cell::new(&*row.name, ColorRole::Text).with_glyph(glyph, role)
         })
         .sortable(),
-        Column::word("STATE", |row: &&GroupRow| {
+        Column::word(STATE_HEADING, |row: &&GroupRow| {
             let (_, role, word) = row_state(row);
             Cell::new(word, role)
         })
-        .at_least(9),
+        .at_least(9)
+        .sortable(),
         Column::number("MEMBERS", |row: &&GroupRow| {
             Cell::number(row.members.map(|count| count as u64), format_count, ColorRole::Text)
         })
@@ -105,11 +109,14 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
     ]
 }
 
-/// Whether the host has to sort by lag, and whether its order is reversed.
-pub(super) fn host_order(order: Option<&ListOrder>) -> (bool, bool) {
-    match order {
-        Some(order) if order.heading == "LAG" => (true, !order.is_descending),
-        order => (false, order.is_some_and(|order| order.is_descending)),
+/// A request with only the order in which the host has to sort.
+pub(super) fn host_order(order: Option<&ListOrder>) -> GroupsViewParameters {
+    let by_lag = order.is_some_and(|order| order.heading == "LAG");
+    GroupsViewParameters {
+        by_lag,
+        is_worst_first: order.is_some_and(|order| order.heading == STATE_HEADING),
+        is_reversed: order.is_some_and(|order| order.is_descending != by_lag),
+        ..GroupsViewParameters::default()
     }
 }
 
@@ -139,7 +146,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         .with_cursor(&screen.list, screen.list.index)
         .interactive(&GROUPS, focus);
     if !frame.is_lesson_view {
-        list = list.titled(Panel::new("Groups"));
+        list = list.titled(
+            Panel::new("Groups").with_note(crate::attached::format_unmeasured_groups(view).unwrap_or_default()),
+        );
     }
     let focus = ListFocus::focused_or(screen.pane == GroupsPane::Transactions, ListFocus::Unfocused);
     let transactions =

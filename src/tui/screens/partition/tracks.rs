@@ -576,8 +576,12 @@ fn draw_log_end(
     if styled_width(&first) > cells {
         first.remove(0);
     }
-    pen.draw_styled(x, track.y, cells, &first);
-    if track.height < 2 {
+    // A replica with a single row shows its lag, from which its log end follows.
+    let is_leader = replica.role == ReplicaSyncStatus::Leader;
+    if track.height > 1 || is_leader {
+        pen.draw_styled(x, track.y, cells, &first);
+    }
+    if track.height < 2 && is_leader {
         return;
     }
 
@@ -599,7 +603,12 @@ fn draw_log_end(
         ReplicaSyncStatus::InSync => (ColorRole::Sync, format!("lag {}", format_lag(replica.behind))),
         _ => (ColorRole::Lag, format!("lag {}", format_lag(replica.behind))),
     };
-    pen.draw_text(x, track.y + 1, cells, &text, theme.fg(role));
+    let text = match width(&text) <= cells {
+        true => text,
+        false if is_leader => String::new(),
+        false => format!("lag {}", format_lag(replica.behind)),
+    };
+    pen.draw_text(x, track.y + u16::from(track.height > 1), cells, &text, theme.fg(role));
 
     if track.height > 2 && replica.log_start > 0 {
         pen.draw_text(

@@ -18,11 +18,8 @@ use crate::screens::MouseClick;
 use crate::text_input::{apply_key, insert_text};
 use crate::update::actions::{dismiss_notices, show_refusal};
 use crate::update::{changes, time};
-use kafkarium_view::{TailStart, TopicTailRequest};
+use kafkarium_view::{TailDirection, TopicTailRequest};
 use tui_input::Input;
-
-/// The records of each partition that show the fields.
-const SAMPLE_PER_PARTITION: u32 = 20;
 
 pub(super) static RESULT: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.query.as_mut()?.rows),
@@ -69,12 +66,9 @@ fn open_editor(model: &mut Model, topic: &str, sql: String) -> Vec<Cmd> {
     }
     model.screen = Screen::Topics;
     model.query = Some(SqlScreen::new(topic, sql));
-    let fields = TopicTailRequest {
-        topic: topic.to_owned(),
-        from: TailStart::Last(SAMPLE_PER_PARTITION),
-        ..TopicTailRequest::default()
-    };
-    let mut cmds = vec![Cmd::RequestTopics(String::new())];
+    let fields =
+        TopicTailRequest { topic: topic.to_owned(), direction: TailDirection::Backward, ..TopicTailRequest::default() };
+    let mut cmds = vec![Cmd::CloseTail, Cmd::RequestTopics(String::new())];
     cmds.extend((!topic.is_empty()).then_some(Cmd::Read(fields)));
     cmds
 }

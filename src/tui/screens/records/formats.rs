@@ -1,6 +1,6 @@
 //! The formats in which the Records screen shows keys, values and headers: JSON, text, hexadecimal, and numbers.
 
-use crate::pen::{escape_unprintable, to_single_line, wrap};
+use crate::pen::{escape_unprintable, to_single_line};
 use crate::theme::ColorRole;
 use crate::widgets::json::{self, StyledJsonLine};
 use kafkarium_command::DisplayRecord;
@@ -18,13 +18,6 @@ pub enum RecordDisplayFormat {
     Hex,
     /// As Kafka's serializers for numbers write them.
     Numbers,
-}
-
-/// Key, value and header values of a record, each on one line. `None`: null.
-pub(super) struct SingleLineRecordText {
-    pub(super) key: Option<String>,
-    pub(super) value: Option<String>,
-    pub(super) headers: Vec<Option<String>>,
 }
 
 impl RecordDisplayFormat {
@@ -47,43 +40,71 @@ impl RecordDisplayFormat {
         }
     }
 
-    pub(super) fn format_single_line(self, record: &DisplayRecord) -> SingleLineRecordText {
-        let original = record.original.as_deref();
-        let part = |text: Option<&String>, bytes: Option<&Option<Vec<u8>>>| {
-            let bytes = bytes.map_or(text.map(String::as_bytes), Option::as_deref)?;
-            let start = &bytes[..bytes.len().min(INLINE_BYTES_MAX)];
-            Some(match self {
-                RecordDisplayFormat::Json | RecordDisplayFormat::Text => to_single_line(text?),
-                RecordDisplayFormat::Hex => format_hex(start),
-                RecordDisplayFormat::Numbers => format_bytes_as_numbers(start),
-            })
-        };
-        let headers = record.headers.iter().enumerate();
-        SingleLineRecordText {
-            key: part(record.key.as_ref(), original.map(|bytes| &bytes.key)),
-            value: part(record.value.as_ref(), original.map(|bytes| &bytes.value)),
-            headers: headers
-                .map(|(at, (_, text))| part(Some(text), original.map(|bytes| &bytes.headers[at].1)))
-                .collect(),
-        }
+    /// The beginning of a key or value on one line; `None` for null.
+    pub(super) fn format_single_line(self, part: RecordPart<'_>) -> Option<String> {
+        let bytes = part.bytes?;
+        let start = &bytes[..bytes.len().min(INLINE_BYTES_MAX)];
+        Some(match self {
+            RecordDisplayFormat::Json | RecordDisplayFormat::Text => to_single_line(part.text),
+            RecordDisplayFormat::Hex => format_hex(start),
+            RecordDisplayFormat::Numbers => format_bytes_as_numbers(start),
+        })
     }
 
-    /// The whole value in lines of at most `cells` cells.
-    pub(super) fn value_lines(self, record: &DisplayRecord, cells: u16) -> Vec<StyledJsonLine> {
-        let Some(text) = &record.value else {
-            return vec![vec![(
-                ColorRole::Dim,
-                "∅ tombstone: deletes this key when the topic is compacted".to_owned(),
-            )]];
+    /// A whole key or header on as many lines as it has line ends; `None` for null.
+    pub(super) fn format_whole(self, part: RecordPart<'_>) -> Option<String> {
+        let bytes = part.bytes?;
+        Some(match self {
+            RecordDisplayFormat::Json | RecordDisplayFormat::Text => escape_unprintable(part.text),
+            RecordDisplayFormat::Hex => format_hex(bytes),
+            RecordDisplayFormat::Numbers => format_bytes_as_numbers(bytes),
+        })
+    }
+
+    /// The lines of a whole value. Those of a hex dump fit into `cells` cells.
+    pub(super) fn value_lines(self, value: RecordPart<'_>, cells: u16) -> Vec<StyledJsonLine> {
+        let Some(bytes) = value.bytes else {
+            let text = "∅ tombstone: deletes this key when the topic is compacted";
+            return vec![vec![(ColorRole::Dim, text.to_owned())]];
         };
-        let bytes = record.original.as_ref().and_then(|bytes| bytes.value.as_deref()).unwrap_or(text.as_bytes());
-        let wrapped = |text: &str| wrap(text, cells).into_iter().map(|line| vec![(ColorRole::Text, line)]).collect();
-        match self {
-            RecordDisplayFormat::Json => json::pretty_lines(text).unwrap_or_else(|| wrapped(&escape_unprintable(text))),
-            RecordDisplayFormat::Text => wrapped(&escape_unprintable(text)),
-            RecordDisplayFormat::Hex => hex_dump(bytes, if cells >= 73 { 16 } else { 8 }),
-            RecordDisplayFormat::Numbers => wrapped(&format_bytes_as_numbers(bytes)),
-        }
+
+        let structured = match self {
+            RecordDisplayFormat::Json => json::pretty_lines(value.text),
+            RecordDisplayFormat::Hex => Some(hex_dump(bytes, if cells >= 73 { 16 } else { 8 })),
+            RecordDisplayFormat::Text | RecordDisplayFormat::Numbers => None,
+        };
+        structured.unwrap_or_else(|| {
+            let text = self.format_whole(value).unwrap_or_default();
+            text.split('\n').map(|line| vec![(ColorRole::Text, line.to_owned())]).collect()
+        })
+    }
+}
+
+/// The key, the value or a header's value of a record.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RecordPart<'a> {
+    text: &'a str,
+    /// `None` for null.
+    bytes: Option<&'a [u8]>,
+}
+
+impl<'a> RecordPart<'a> {
+    fn new(text: Option<&'a str>, original: Option<&'a Option<Vec<u8>>>) -> RecordPart<'a> {
+        let bytes = original.map_or(text.map(str::as_bytes), Option::as_deref);
+        RecordPart { text: text.unwrap_or_default(), bytes }
+    }
+
+    pub(super) fn key(record: &'a DisplayRecord) -> RecordPart<'a> {
+        RecordPart::new(record.key.as_deref(), record.original.as_ref().map(|bytes| &bytes.key))
+    }
+
+    pub(super) fn value(record: &'a DisplayRecord) -> RecordPart<'a> {
+        RecordPart::new(record.value.as_deref(), record.original.as_ref().map(|bytes| &bytes.value))
+    }
+
+    pub(super) fn header(record: &'a DisplayRecord, index: usize) -> RecordPart<'a> {
+        let original = record.original.as_ref().and_then(|bytes| bytes.headers.get(index));
+        RecordPart::new(Some(&record.headers[index].1), original.map(|(_, value)| value))
     }
 }
 
@@ -139,11 +160,10 @@ mod tests {
             (RecordDisplayFormat::Hex, "00 00 00 00 00 00 00 2a", "ff 61"),
             (RecordDisplayFormat::Numbers, "42 (long)  2.08e-322 (double)", "-159 (short)"),
         ] {
-            let shown = format.format_single_line(&record);
-            assert_eq!(
-                (shown.key.as_deref(), shown.value.as_deref(), shown.headers),
-                (Some(key), Some(value), vec![None])
-            );
+            let parts = [RecordPart::key(&record), RecordPart::value(&record), RecordPart::header(&record, 0)];
+            let expected = [Some(key.to_owned()), Some(value.to_owned()), None];
+            assert_eq!(parts.map(|part| format.format_single_line(part)), expected);
+            assert_eq!(parts.map(|part| format.format_whole(part)), expected);
         }
     }
 }

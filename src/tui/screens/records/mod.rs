@@ -1,16 +1,20 @@
 //! The Records screen: the records of one topic. It replaces the Topics screen while it is open.
 
+mod detail;
 mod formats;
 mod help;
 mod keys;
+mod prompt;
 mod state;
 mod update;
 mod view;
+mod window;
 
-pub use state::{MAX_RECORDS, RecordsScreen};
+pub use state::{RecordsScreen, RecordsStart};
 pub use view::form_area;
+pub use window::MAX_RECORDS;
 
-pub(crate) use update::{on_view, open_records_from, open_topic_records, rewrap_value};
+pub(crate) use update::{after_update, on_tail_update, on_view, open_records, open_topic_records};
 pub(super) use view::format_timestamp;
 
 use super::ScreenSpec;
@@ -35,3 +39,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     draw: view::draw,
     ..super::DEFAULTS
 };
+
+/// One of its records on the whole screen.
+pub(crate) const RECORD_SPEC: ScreenSpec =
+    ScreenSpec { name: "Record", keys: ScreenKeymap(keys::RECORD_KEYS), help: help::RECORD_PARAGRAPHS, ..SPEC };

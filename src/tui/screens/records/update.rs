@@ -1,10 +1,12 @@
 //! Keys and mouse of the Records screen.
 //!
-//! Invariants: a new filter or start position reads the records again, with a [`Cmd::Read`]. Input takes effect with
-//! `↵`, and `Esc` discards it.
+//! Invariants: keys only change the state, and [`after_update`] opens the tails that it then needs. Input takes effect with `↵`,
+//! and `Esc` discards it.
 
-use super::state::{RecordsQueryBarField, RecordsQueryFieldEdit, RecordsScreen};
-use super::view::{self, max_scroll};
+use super::detail;
+use super::prompt::{RecordsQueryBarField, RecordsQueryFieldEdit};
+use super::state::{RecordsScreen, RecordsStart, TopicChange};
+use super::view::list_and_record_areas;
 use crate::glyphs::ENTER;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent};
@@ -14,39 +16,48 @@ use crate::list::{ListSpec, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::forms::produce::produce_form;
+use crate::overlays::forms::save::save_records_form;
 use crate::pen::KeyLabel;
 use crate::screen::Screen;
 use crate::screens::{MouseClick, query};
 use crate::text_input::{apply_key, insert_text};
 use crate::update::actions::{dismiss_notices, open_form, show_toast};
-use crate::update::time;
+use crate::update::{changes, time};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
 use kafkarium_command::DisplayRecord;
-use kafkarium_view::TailStart;
+use kafkarium_view::{TailUpdate, TopicTailRequest};
 use std::sync::Arc;
 use tui_input::Input;
 
 pub(super) static RECORDS: ListSpec = ListSpec {
     cursor: |model| Some(&mut model.records.as_mut()?.list),
     select: |model, index| {
-        let Some(screen) = &mut model.records else { return Vec::new() };
-        screen.is_detail_focused = false;
-        screen.select(index);
-        Vec::from_iter(screen.try_extend_to_older().then(|| Cmd::Read(screen.request.clone())))
+        change(model, |screen| {
+            screen.detail.is_focused = false;
+            screen.select(index);
+        })
     },
 };
 
-/// Opens the newest records of a topic.
-pub(crate) fn open_topic_records(model: &mut Model, topic: &str) -> Vec<Cmd> {
-    open(model, RecordsScreen::new(topic))
+/// Changes the screen, if it is open.
+fn change(model: &mut Model, change: impl FnOnce(&mut RecordsScreen)) -> Vec<Cmd> {
+    if let Some(screen) = &mut model.records {
+        change(screen);
+    }
+    Vec::new()
 }
 
-/// Opens the records of a topic from a position, on any screen.
-pub(crate) fn open_records_from(model: &mut Model, topic: &str, from: TailStart) -> Vec<Cmd> {
+/// Opens the newest records of a topic.
+pub(crate) fn open_topic_records(model: &mut Model, topic: &str) -> Vec<Cmd> {
+    open(model, RecordsScreen::newest_of(topic))
+}
+
+/// Opens the records of a request, on any screen.
+pub(crate) fn open_records(model: &mut Model, request: TopicTailRequest) -> Vec<Cmd> {
     if time::reject_read_in_past(model) {
         return Vec::new();
     }
-    open(model, RecordsScreen::starting_at(topic, from))
+    open(model, RecordsScreen::new(request))
 }
 
 fn open(model: &mut Model, mut screen: RecordsScreen) -> Vec<Cmd> {
@@ -54,50 +65,88 @@ fn open(model: &mut Model, mut screen: RecordsScreen) -> Vec<Cmd> {
     screen.opened_from = model.visible_records_screen().map_or(model.screen, |open| open.opened_from);
 
     let stop_query = model.query.take().map(|_| Cmd::RunSql(None));
-    let read = Cmd::Read(screen.request.clone());
     model.records = Some(screen);
     model.screen = Screen::Topics;
-    stop_query.into_iter().chain([read]).collect()
+    stop_query.into_iter().chain([Cmd::CloseTail]).collect()
 }
 
-/// A key of movement: along the records, or the lines of one.
+/// A key of movement: along the records, the lines of one, or the brokers.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let frame = model.layout();
-    match &mut model.records {
-        Some(screen) if screen.is_detail_focused && !to.is_horizontal() => {
-            let last = frame.map_or(0, |frame| max_scroll(screen, &model.view, frame));
-            screen.detail_line = to.target_index(screen.detail_line.min(last), last + 1, 10);
-            Vec::new()
+    let (Some(frame), Some(screen)) = (model.layout(), &mut model.records) else { return Vec::new() };
+    let (_, area) = list_and_record_areas(screen, frame);
+
+    match to {
+        SelectionMove::Left if screen.detail.is_expanded => screen.select(screen.selected_index().saturating_sub(1)),
+        SelectionMove::Right if screen.detail.is_expanded => screen.select(screen.selected_index() + 1),
+        SelectionMove::Left | SelectionMove::Right => {
+            return changes::select_adjacent_broker(model, to == SelectionMove::Right);
         }
-        _ => move_in_focused(model, to),
+        _ if screen.detail.is_focused => {
+            let last = screen.detail.max_first_line(area);
+            let page = area.height.saturating_sub(2).max(1);
+            screen.detail.first_line = to.target_index(screen.detail.first_line.min(last), last + 1, page.into());
+        }
+        SelectionMove::First | SelectionMove::Last => screen.select_end(to == SelectionMove::First),
+        // An empty list may have records before its start.
+        _ if screen.is_empty() => screen.select(0),
+        _ => return move_in_focused(model, to),
     }
+    Vec::new()
 }
 
-/// The keys while a field of the query bar is edited.
+/// The keys while a field is edited.
 pub(super) fn typing_keys(model: &Model) -> Option<&'static [KeyLabel<'static>]> {
-    model.records.as_ref()?.prompt.as_ref()?;
-    Some(&[(ENTER, "read"), ("Esc", "cancel")])
+    let screen = model.records.as_ref()?;
+    if screen.detail.search_input.is_some() {
+        return Some(&[(ENTER, "search"), ("Esc", "cancel")]);
+    }
+    screen.prompt.as_ref().map(|_| &[(ENTER, "read"), ("Esc", "cancel")][..])
 }
 
 /// Between the records and the selected one.
 pub(super) fn switch_focus(model: &mut Model) -> Vec<Cmd> {
-    if let Some(screen) = &mut model.records {
-        screen.is_detail_focused = !screen.is_detail_focused;
-    }
-    Vec::new()
+    change(model, |screen| screen.detail.is_focused = !screen.detail.is_focused && !screen.is_empty())
+}
+
+/// Gives the whole screen to the selected record, or back to the list.
+pub(super) fn toggle_whole_record(model: &mut Model) -> Vec<Cmd> {
+    change(model, |screen| {
+        // A new record must not replace the one that the user reads.
+        let Some((id, _)) = screen.selected_entry() else { return };
+        screen.list.selected = Some(id);
+        screen.list.index = screen.selected_index();
+
+        screen.detail.is_expanded = !screen.detail.is_expanded;
+        screen.detail.is_focused = screen.detail.is_expanded;
+        screen.detail.first_line = 0;
+        screen.detail.set_search("");
+    })
+}
+
+pub(super) fn prompt_record_search(model: &mut Model) -> Vec<Cmd> {
+    change(model, |screen| screen.detail.search_input = Some(Input::default()))
+}
+
+pub(super) fn show_next_match(model: &mut Model) -> Vec<Cmd> {
+    change(model, |screen| screen.detail.show_next_match())
 }
 
 /// Shows records in the next format.
 pub(super) fn cycle_format(model: &mut Model) -> Vec<Cmd> {
-    if let Some(screen) = &mut model.records {
-        screen.format = screen.format.next();
-    }
-    Vec::new()
+    change(model, |screen| screen.format = screen.format.next())
+}
+
+/// Hides the records of aborted transactions, or shows them again.
+pub(super) fn toggle_aborted(model: &mut Model) -> Vec<Cmd> {
+    change(model, |screen| {
+        screen.query.request.hides_aborted = !screen.query.request.hides_aborted;
+        screen.restart();
+    })
 }
 
 /// Opens the field for the condition.
 pub(super) fn prompt_filter_condition(model: &mut Model) -> Vec<Cmd> {
-    let condition = model.records.as_ref().map(|screen| screen.condition.clone());
+    let condition = model.records.as_ref().map(|screen| screen.query.condition.clone());
     open_prompt(model, RecordsQueryBarField::Where, condition.unwrap_or_default())
 }
 
@@ -112,12 +161,10 @@ pub(super) fn prompt_start_time(model: &mut Model) -> Vec<Cmd> {
 }
 
 fn open_prompt(model: &mut Model, field: RecordsQueryBarField, text: String) -> Vec<Cmd> {
-    if !time::reject_read_in_past(model)
-        && let Some(screen) = &mut model.records
-    {
-        screen.prompt = Some(RecordsQueryFieldEdit { field, input: Input::new(text) });
+    if time::reject_read_in_past(model) {
+        return Vec::new();
     }
-    Vec::new()
+    change(model, |screen| screen.prompt = Some(RecordsQueryFieldEdit { field, input: Input::new(text) }))
 }
 
 /// Opens the SQL editor for the topic, which replaces its records.
@@ -126,14 +173,16 @@ pub(super) fn open_sql_editor(model: &mut Model) -> Vec<Cmd> {
     query::open_topic_query(model, &topic.unwrap_or_default())
 }
 
-/// Reads the newest records, and follows new ones.
+/// Reads the newest records of every partition, and follows new ones.
 pub(super) fn follow_newest(model: &mut Model) -> Vec<Cmd> {
     if time::reject_read_in_past(model) {
         return Vec::new();
     }
-    let Some(screen) = &mut model.records else { return Vec::new() };
-    screen.follow_newest();
-    vec![Cmd::Read(screen.request.clone())]
+    change(model, |screen| {
+        screen.query.start = RecordsStart::Newest;
+        screen.query.request.partitions.clear();
+        screen.restart();
+    })
 }
 
 /// Returns to the present; in the present to the newest records.
@@ -151,22 +200,29 @@ pub(super) fn copy_value(model: &mut Model) -> Vec<Cmd> {
     value.map(Cmd::Copy).into_iter().collect()
 }
 
+/// Opens the form that saves the records of the query.
+pub(super) fn open_save_form(model: &mut Model) -> Vec<Cmd> {
+    match model.records.as_ref().map(RecordsScreen::request_for_all) {
+        Some(request) => open_form(model, save_records_form(request)),
+        None => Vec::new(),
+    }
+}
+
 /// One step up: stops a search; then from the record to the list, to the newest record, to the screen that opened them.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) {
         return Vec::new();
     }
     let Some(screen) = &mut model.records else { return Vec::new() };
-    if screen.is_searching() {
+
+    if screen.detail.is_expanded {
+        return toggle_whole_record(model);
+    } else if screen.is_searching() {
         screen.is_stopped = true;
-        return vec![Cmd::StopReading];
-    }
-    if screen.is_detail_focused {
-        screen.is_detail_focused = false;
-    } else if screen.request.is_paging && screen.until_ms.is_none() {
-        return follow_newest(model);
-    } else if screen.list.selected.is_some() {
-        screen.select(0);
+    } else if screen.detail.is_focused {
+        screen.detail.is_focused = false;
+    } else if screen.is_newest_first() && !screen.is_following() && screen.until_ms.is_none() {
+        screen.restart();
     } else {
         model.screen = screen.opened_from;
         model.records = None;
@@ -205,62 +261,94 @@ fn open_prefilled_produce_form(model: &mut Model, topic: &str, record: &DisplayR
     open_form(model, produce_form(topic, Some(record), &model.schema_file_topics))
 }
 
-/// A key while the user edits a field of the query bar.
+/// A key while the user edits a field.
 pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
-    model.records.as_ref()?.prompt.as_ref()?;
-    Some(on_prompt_key(model, key))
+    let screen = model.records.as_mut()?;
+    if let Some(mut input) = screen.detail.search_input.take() {
+        match key.code {
+            KeyCode::Esc => {}
+            KeyCode::Enter => {
+                screen.detail.set_search(input.value());
+                screen.detail.show_next_match();
+            }
+            _ => {
+                apply_key(&mut input, key);
+                screen.detail.search_input = Some(input);
+            }
+        }
+        return Some(Vec::new());
+    }
+
+    screen.prompt.as_ref()?;
+    on_prompt_key(model, key);
+    Some(Vec::new())
 }
 
-fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
+fn on_prompt_key(model: &mut Model, key: &KeyEvent) {
     // The mouse may have opened the past: the input waits for the present.
     if key.code == KeyCode::Enter && time::reject_read_in_past(model) {
-        return Vec::new();
+        return;
     }
     let view = Arc::clone(&model.view);
-    let Some(screen) = &mut model.records else { return Vec::new() };
-    let Some(prompt) = &mut screen.prompt else { return Vec::new() };
+    let Some(screen) = &mut model.records else { return };
+    let Some(prompt) = &mut screen.prompt else { return };
+
     match key.code {
         KeyCode::Esc => screen.prompt = None,
         KeyCode::Enter => {
-            let prompt = prompt.clone();
             // An invalid text stays in the field, and the bar shows the error.
-            let Ok((request, from)) = screen.parse_prompt_input(&prompt, &view) else { return Vec::new() };
-            if prompt.field == RecordsQueryBarField::Where {
-                screen.condition = prompt.input.value().trim().to_owned();
-            }
-            screen.request = request;
-            screen.start_label = from;
+            let Ok(query) = prompt.apply(&screen.query, &view) else { return };
+            screen.query = query;
             screen.prompt = None;
-            screen.clear_records();
-            return vec![Cmd::Read(screen.request.clone())];
+            screen.restart();
         }
-        _ => {
-            apply_key(&mut prompt.input, key);
-        }
+        _ => _ = apply_key(&mut prompt.input, key),
     }
-    Vec::new()
 }
 
 /// Pastes text into the field that the user edits.
 pub(super) fn on_paste(model: &mut Model, text: &str) {
-    if let Some(prompt) = model.records.as_mut().and_then(|screen| screen.prompt.as_mut()) {
-        insert_text(&mut prompt.input, text.lines().next().unwrap_or_default());
+    let Some(screen) = &mut model.records else { return };
+    if let Some(input) = screen.detail.search_input.as_mut().or(screen.prompt.as_mut().map(|prompt| &mut prompt.input))
+    {
+        insert_text(input, text.lines().next().unwrap_or_default());
     }
 }
 
-/// A click below the list gives the keys to the selected record.
+/// A click below the list gives the keys to the selected record, and a double click the whole screen.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let screen = model.records.as_mut().filter(|_| click.at.1 > frame.body.y)?;
-    screen.is_detail_focused = !screen.is_empty();
-    Some(Vec::new())
+    screen.detail.is_focused = !screen.is_empty();
+    Some(if click.is_double { toggle_whole_record(model) } else { Vec::new() })
 }
 
-/// Breaks the shown value into lines again, if it or its width changed.
-pub(crate) fn rewrap_value(model: &mut Model) {
-    let frame = model.layout().filter(|_| model.screen == Screen::Topics);
-    if let (Some(frame), Some(screen)) = (frame, &mut model.records) {
-        view::rewrap_value(screen, frame);
+/// Adds the records of a tail, and announces a topic that was replaced.
+pub(crate) fn on_tail_update(model: &mut Model, update: TailUpdate) {
+    let Some(screen) = &mut model.records else { return };
+    screen.add_batch(update);
+
+    if screen.topic_change.take_if(|change| *change == TopicChange::Replaced).is_some() {
+        let title = format!("{} was deleted and created again.", screen.topic);
+        show_toast(model, HeadlineSeverity::Notice, title, "The list has the records of the new topic.".to_owned());
     }
+}
+
+/// Follows every message: wraps the shown record, and opens the tails that the list needs.
+pub(crate) fn after_update(model: &mut Model) -> Vec<Cmd> {
+    if model.records.is_none() {
+        return Vec::new();
+    }
+    let frame = model.layout().filter(|_| model.screen == Screen::Topics);
+    let Some(screen) = &mut model.records else { return Vec::new() };
+
+    if let Some(frame) = frame {
+        let (_, area) = list_and_record_areas(screen, frame);
+        detail::rewrap(screen, area);
+    }
+    if model.query.is_some() {
+        screen.on_tails_closed();
+    }
+    if model.query.is_some() || model.past.is_some() { Vec::new() } else { screen.tail_commands() }
 }
 
 /// A new view. If time went back, the records are no longer valid and are read again.
@@ -268,15 +356,11 @@ pub(crate) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let at_ms = model.view.at_ms;
     let Some(screen) = &mut model.records else { return Vec::new() };
     screen.until_ms = model.past.map(|_| model.view.wall_ms);
-    if model.past.is_some() {
-        // The user views the past, but the cluster did not go back.
-        return Vec::new();
+
+    // While the user views the past, the cluster itself does not go back.
+    if model.past.is_none() && at_ms < std::mem::replace(&mut screen.last_view_ms, at_ms) {
+        screen.forget_topic();
+        screen.restart();
     }
-    let went_back = at_ms < screen.last_view_ms;
-    screen.last_view_ms = at_ms;
-    if !went_back {
-        return Vec::new();
-    }
-    screen.clear_records();
-    vec![Cmd::Read(screen.request.clone())]
+    Vec::new()
 }

@@ -16,7 +16,10 @@ use crate::glyphs;
 use crate::layout::ScreenLayout;
 use crate::list::{Cell, Column, List, ListFocus, ListOrder};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_duration_with_days, format_lag, format_offset, format_size, pluralize};
+use crate::numbers::{
+    UNKNOWN, format_count, format_duration_with_days, format_lag, format_offset, format_size, mark_lower_bound,
+    pluralize,
+};
 use crate::pen::{Pen, wrap};
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, inside, stack};
@@ -35,7 +38,7 @@ const SETTINGS_ROWS_MIN: u16 = 2;
 /// The most rows for the description of a setting.
 const DESCRIPTION_ROWS_MAX: u16 = 4;
 
-fn topic_columns<'a>() -> Vec<Column<'a, &'a TopicRow>> {
+fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow>> {
     let count = |number: u32| Cell::number(Some(number), |number| format_offset(number.into()), ColorRole::Text);
     // An attached cluster may not return the settings.
     let setting = |row: &TopicRow, cell| if row.has_settings { cell } else { Cell::new(UNKNOWN, ColorRole::Dim) };
@@ -47,6 +50,13 @@ fn topic_columns<'a>() -> Vec<Column<'a, &'a TopicRow>> {
         })
         .sortable(),
         Column::number("PARTITIONS", move |row: &&TopicRow| count(row.partitions)).sortable(),
+        Column::number("RECORDS", |row: &&TopicRow| Cell::number(row.records, format_count, ColorRole::Text)),
+        Column::number("LAG", move |row: &&TopicRow| {
+            let role = if row.lag.is_some_and(|lag| lag.is_stale) { ColorRole::Dim } else { ColorRole::Text };
+            let format = |records| mark_lower_bound(format_lag(records), has_unmeasured_groups);
+            Cell::number(row.lag.map(|lag| lag.records), format, role)
+        })
+        .at_least(5),
         Column::number("REPLICAS", move |row: &&TopicRow| count(row.replicas)).priority(3),
         Column::number("MIN ISR", move |row: &&TopicRow| setting(row, count(row.min_isr))).priority(4),
         Column::number("RECORDS/S", |row: &&TopicRow| Cell::new(format_lag(row.records_per_s), ColorRole::Text))
@@ -174,13 +184,16 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let screen = &model.topics;
     let internal = format!("{} {} internal", if screen.internal { "hides" } else { "shows" }, topics.internal.topics);
     let panel = Panel::new("Topics")
-        .with_note(format_totals(topics, screen.internal))
+        .with_note(
+            crate::attached::format_unmeasured_groups(view).unwrap_or_else(|| format_totals(topics, screen.internal)),
+        )
         .with_keys((topics.internal.topics > 0).then_some(("i", internal.as_str())));
     let empty_text = match topics.internal.topics {
         0 => "No topic yet: n creates one.",
         _ => "Only Kafka's own topics so far: i shows them, n creates one.",
     };
-    let list = List::new(topic_columns(), &topics.rows)
+    let has_unmeasured_groups = view.host.attached.as_ref().is_some_and(|attached| attached.unmeasured_groups > 0);
+    let list = List::new(topic_columns(has_unmeasured_groups), &topics.rows)
         .window(topics.first_row, topics.total)
         .with_cursor(&screen.list, screen.list.index)
         .interactive(&TOPICS, ListFocus::focused_or(!screen.is_settings_focused, ListFocus::Parent))

@@ -282,5 +282,15 @@ pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario)
     };
     let first_row = request.first_row;
     let transactional_ids = transactions.len();
-    GroupsScreenData { rows, first_row, total, known, selected_index, detail, transactions, transactional_ids }
+    GroupsScreenData {
+        rows,
+        first_row,
+        total,
+        known,
+        selected_index,
+        detail,
+        transactions,
+        transactional_ids,
+        ranks: None,
+    }
 }

@@ -60,6 +60,8 @@ fn failover_row(index: usize, request: &TopicsViewRequest) -> TopicRow {
     };
     let wave = |sample: u64| records_per_s * (7 + (sample * 5 + index as u64) % 4) / 10;
     TopicRow {
+        records: Some(12_840),
+        lag: None,
         name: Arc::from(name),
         internal: false,
         severity,
@@ -100,6 +102,8 @@ pub(crate) fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicListVie
         records_per_s: 17 * index as u64,
         rate_history: (0..request.spark_samples as u64).map(|sample| sample * 7 % 5 * index as u64).collect(),
         bytes: Some(1_000_003 * index as u64),
+        records: Some(4_100 * index as u64),
+        lag: None,
         cleanup: "delete".into(),
         changed: 0,
         has_settings: true,

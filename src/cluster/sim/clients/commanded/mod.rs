@@ -52,7 +52,9 @@ impl SimWorkloadClient {
     /// Its description, if it is a load or a member that runs.
     pub(crate) fn to_own_client(&self) -> Option<OwnClient> {
         match self {
-            SimWorkloadClient::Load(load) if load.status.is_running => Some(OwnClient::load(&load.name)),
+            SimWorkloadClient::Load(load) if load.status.is_running => {
+                Some(OwnClient::load(&load.name, load.topics(), load.status.acked, load.status.is_paused))
+            }
             SimWorkloadClient::GroupMember(member) if member.is_running() => {
                 Some(OwnClient::consumer(&member.name, &member.group))
             }

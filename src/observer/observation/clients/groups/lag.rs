@@ -64,7 +64,7 @@ impl PartitionLagTrend {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "(u64, i64)", into = "(u64, i64)")]
 pub(super) struct LagSample {
-    lag: u64,
+    pub(super) lag: u64,
     /// The high watermark.
     end: i64,
 }

@@ -328,14 +328,9 @@ impl ObservedGroups {
         };
         let pattern = pattern.to_lowercase();
         let passes = |name: &str| pattern.is_empty() || name.to_lowercase().contains(&pattern) != is_inverted;
-        let mut shown: Vec<(&Arc<str>, &Arc<ObservedGroup>)> =
-            self.known.iter().filter(|(name, _)| passes(name)).collect();
-        if request.by_lag {
-            shown.sort_by_key(|(_, known)| std::cmp::Reverse(known.lag));
-        }
-        if request.is_reversed {
-            shown.reverse();
-        }
+        let mut shown = self.in_order(request, context.now_ms());
+        let ranks = request.wants_ranks.then(|| shown.iter().map(|(name, _)| Arc::clone(name)).zip(0..).collect());
+        shown.retain(|(name, _)| passes(name));
 
         let is_selected = |(name, _): &(&Arc<str>, &Arc<ObservedGroup>)| request.selected.as_ref() == Some(*name);
         let selected_index = shown.iter().position(is_selected).unwrap_or(0);
@@ -346,6 +341,7 @@ impl ObservedGroups {
             first_row: request.first_row,
             total: shown.len(),
             known: self.known.len(),
+            ranks: ranks.map(Arc::new),
             selected_index,
             detail: detail.map(Box::new),
             transactions: Vec::new(),
@@ -370,12 +366,11 @@ impl ObservedGroups {
         Some(self.known.get(name)?.detail(1, context))
     }
 
-    /// At most `limit` groups that have committed an offset in a partition, by name.
-    pub(crate) fn committed_offsets_in_partition(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
+    /// The groups that have committed an offset in a partition, by name.
+    pub(crate) fn committed_offsets_in_partition(&self, name: &PartitionName) -> Vec<(Arc<str>, i64)> {
         let committed =
             |known: &ObservedGroup| Some(known.snapshot.offsets.get(&name.topic)?.get(&name.partition)?.offset);
-        let readers = self.known.iter().filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?)));
-        readers.take(limit).collect()
+        self.known.iter().filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?))).collect()
     }
 
     /// The groups that have committed an offset for a topic or read it. Groups with members come first.

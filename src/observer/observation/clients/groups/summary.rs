@@ -1,11 +1,13 @@
-//! The groups on the first screen: the worst ones, each with the trend of its lag.
+//! The worst groups: those on the first screen, each with the trend of its lag, the order of all, and the worst of each topic.
 //!
 //! Invariant: groups with the same trend are sorted by name, so their rows do not move with each commit.
 
 use super::{COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLE_MS};
-use kafkarium_view::{FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupState, GroupSummaries, GroupSummary};
+use kafkarium_view::{
+    FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupState, GroupSummaries, GroupSummary, GroupsViewParameters, TopicLag,
+};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A group without members and commits is idle after this time, in milliseconds.
@@ -46,6 +48,58 @@ impl ObservedGroups {
                 .then(|| known.waiting_records()),
         });
         GroupSummaries { rows: rows.collect(), total: self.known.len() }
+    }
+
+    /// All groups in the order of a request.
+    pub(super) fn in_order(
+        &self,
+        request: &GroupsViewParameters,
+        now_ms: u64,
+    ) -> Vec<(&Arc<str>, &Arc<ObservedGroup>)> {
+        let mut groups = Vec::from_iter(&self.known);
+        if let Some(ranks) = &request.ranks {
+            // Both maps are sorted by name, so one pass finds all ranks. New groups come last.
+            let mut ranks = ranks.iter().peekable();
+            let mut ranked = Vec::with_capacity(groups.len());
+            for (name, known) in groups {
+                while ranks.next_if(|(earlier, _)| !Arc::ptr_eq(earlier, name) && *earlier < name).is_some() {}
+                let rank = ranks.next_if(|(same, _)| *same == name).map_or(usize::MAX, |(_, rank)| *rank);
+                ranked.push((rank, (name, known)));
+            }
+            ranked.sort_by_key(|(rank, _)| *rank);
+            return ranked.into_iter().map(|(_, group)| group).collect();
+        }
+
+        if request.is_worst_first {
+            groups.sort_by_cached_key(|(_, known)| (known.summary_rank(0, now_ms), Reverse(known.lag)));
+        } else if request.by_lag {
+            groups.sort_by_key(|(_, known)| Reverse(known.lag));
+        }
+        if request.is_reversed {
+            groups.reverse();
+        }
+        groups
+    }
+
+    /// For each of these topics the largest lag that a group has in it, by the last samples.
+    pub(crate) fn worst_lags<'t>(
+        &self,
+        topics: impl Iterator<Item = &'t Arc<str>>,
+        now_ms: u64,
+    ) -> BTreeMap<Arc<str>, Option<TopicLag>> {
+        let mut worst: BTreeMap<_, Option<TopicLag>> = topics.map(|topic| (Arc::clone(topic), None)).collect();
+        for known in self.known.values() {
+            for topic in known.snapshot.offsets.keys() {
+                let Some(worst) = worst.get_mut(topic) else { continue };
+                let histories = known.histories.range((Arc::clone(topic), 0)..=(Arc::clone(topic), i32::MAX));
+                let lags = histories.filter_map(|(_, history)| history.newest_samples(1).pop());
+
+                let records = lags.map(|sample| sample.lag).reduce(u64::saturating_add);
+                let lag = records.map(|records| TopicLag { records, is_stale: known.has_stale_offsets(now_ms) });
+                *worst = lag.max(*worst);
+            }
+        }
+        worst
     }
 }
 

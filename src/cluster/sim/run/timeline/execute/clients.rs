@@ -12,7 +12,8 @@ use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine
 use kafkarium_base::time::Instant;
 use kafkarium_client::consumer::{ConsumerOptions, StartOffset};
 use kafkarium_command::{
-    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, ProduceRecordsCommandArgs, Reply,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, LoadControlAction,
+    ProduceRecordsCommandArgs, Reply,
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -98,6 +99,20 @@ impl WorkloadLauncher for SimWorkloadControl<'_> {
             }
         }
         names
+    }
+
+    fn control_load(&mut self, name: &str, action: LoadControlAction) -> bool {
+        let found = all_loads(self.0.world()).find(|(_, load)| load.status.is_running && load.name == name);
+        let Some((id, _)) = found else { return false };
+        let client = self.0.run_mut().world.clients.get_mut(&id);
+        if let Some(SimWorkloadClient::Load(load)) = client.and_then(|client| client.as_workload_mut()) {
+            load.control(action);
+        }
+
+        if action == LoadControlAction::Kill {
+            self.stop_loads(Some(name));
+        }
+        true
     }
 
     fn produce_once(&mut self, produce: &ProduceRecordsCommandArgs) -> Reply {

@@ -1,118 +1,125 @@
-//! The records of a simulated topic for the console. It reads the leaders' logs below their high watermarks, as a
-//! consumer would, without a trace in the run.
+//! The records of a simulated topic for the console. It serves a scan from the leaders' logs below their high watermarks, without a
+//! trace in the run.
 //!
 //! Invariants: the same state gives the same records. After going back in time it continues at the end of the logs.
 
 use crate::run::timeline::execute::newest_image;
 use crate::world::World;
-use kafkarium_client::consumer::ConsumerRecord;
-use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::PartitionArg;
+use crate::world::disk::SimDiskPartitionLog;
 use kafkarium_command::predicate::{ClusterPredicateValueSource, PartitionMetric};
+use kafkarium_command::{DisplayRecord, PartitionArg};
 use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::fetch::FetchReplyPartition;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
 use kafkarium_view::{TailStart, TailUpdate, TopicTailRequest};
+use kafkarium_workload::scan::{PartitionScan, ScanIsolation, ScanItem, ScanRequest, TopicScan};
 use kafkarium_workload::to_display_record;
-use std::collections::BTreeMap;
 
 /// The most records that a poll reads, so that the console does not wait.
 const SCANNED_MAX: u64 = 5_000;
+/// The batches that a partition gets at a time.
+const FETCHED_BATCHES_MAX: usize = 256;
 
 /// Reads the committed records of a simulated topic for the console, without affecting the run.
 #[derive(Debug, Clone)]
 pub(crate) struct SimTailReader {
-    request: TopicTailRequest,
-    /// The next offset of each partition that was read.
-    next_offsets: BTreeMap<i32, i64>,
+    scan: TopicScan,
 }
 
 impl SimTailReader {
     /// A tail that has read nothing. The first poll determines where it starts.
     pub(crate) fn new(request: &TopicTailRequest) -> SimTailReader {
-        SimTailReader { request: request.clone(), next_offsets: BTreeMap::new() }
+        SimTailReader { scan: TopicScan::new(request) }
     }
 
     /// Returns records that were not read yet, at most `limit`.
     pub(crate) fn poll(&mut self, world: &World, limit: usize) -> TailUpdate {
-        let mut batch = TailUpdate::default();
-        let found = newest_image(world).and_then(|image| {
-            let topic = image.topic_by_name(&self.request.topic)?;
-            Some((*image.topic_ids.get(&self.request.topic)?, topic.partitions.keys().copied().collect::<Vec<_>>()))
-        });
-        let Some((topic, numbers)) = found else {
-            batch.problem = format!("there is no topic {}", self.request.topic);
-            return batch;
-        };
-        let is_selected = |number: &i32| self.request.partitions.is_empty() || self.request.partitions.contains(number);
-        let numbers: Vec<i32> = numbers.into_iter().filter(is_selected).collect();
-        for number in numbers {
-            let named = PartitionArg { topic: self.request.topic.clone(), partition: number };
-            if self.read_partition(world, &named, PartitionId::new(topic, number), limit, &mut batch).is_none() {
-                batch.problem = format!("{named} has no leader that answers");
-            }
-            let end = world.partition_metric(PartitionMetric::HighWatermark, &named, None);
-            let ahead = end.zip(self.next_offsets.get(&number)).map_or(0, |(end, next)| end - next);
-            batch.left += u64::try_from(ahead).unwrap_or(0);
-        }
-        batch
-    }
-
-    /// Reads one partition; `None` if it has no leader.
-    fn read_partition(
-        &mut self,
-        world: &World,
-        named: &PartitionArg,
-        id: PartitionId,
-        limit: usize,
-        out: &mut TailUpdate,
-    ) -> Option<()> {
-        let leader = world.leader(named).flatten()?;
-        let high_watermark = world.partition_metric(PartitionMetric::HighWatermark, named, None)?;
-        let log = world.nodes.get(&leader)?.disk.partition_log(id)?;
-        let next = self.next_offsets.entry(named.partition).or_insert_with(|| match self.request.from {
-            TailStart::End => high_watermark,
-            TailStart::Start => log.start_offset,
-            TailStart::Last(0) => high_watermark,
-            TailStart::Last(count) => {
-                let is_visible =
-                    |batch: &&Batch| !batch.header.is_control() && batch.header.next_offset() <= high_watermark;
-                let batches = log.batches.iter().rev().filter(is_visible);
-                let mut newest_first =
-                    batches.flat_map(|batch| records::decode(batch).unwrap_or_default().into_iter().rev());
-                newest_first.nth(count as usize - 1).map_or(log.start_offset, |record| record.offset)
-            }
-            TailStart::Offset(offset) => offset,
-            TailStart::Time(time_ms) => {
-                let batch = log.batches.iter().find(|batch| batch.header.max_timestamp >= time_ms);
-                let records = batch.map(|batch| records::decode(batch).unwrap_or_default()).unwrap_or_default();
-                let first = records.iter().find(|record| record.timestamp >= time_ms);
-                first.map_or(high_watermark, |record| record.offset)
-            }
-        });
-        *next = (*next).clamp(log.start_offset, high_watermark.max(log.start_offset));
-        for batch in log.batches_from(*next) {
-            if batch.header.next_offset() > high_watermark {
+        let mut found = TailUpdate::default();
+        loop {
+            self.fetch(world);
+            let items = self.scan.take(limit - found.records.len());
+            if items.is_empty() {
                 break;
             }
-            for record in records::decode(batch).ok().filter(|_| !batch.header.is_control()).unwrap_or_default() {
-                if record.offset < *next {
-                    continue;
-                }
-                if out.records.len() >= limit || out.read >= SCANNED_MAX {
-                    return Some(());
-                }
-                *next = record.offset + 1;
-                let partition = TopicPartition::new(&named.topic, named.partition);
-                out.read += 1;
-                let record =
-                    to_display_record(&ConsumerRecord { partition, record, leader_epoch: batch.header.leader_epoch });
-                if self.request.query.matches(&record) {
-                    out.records.push(record);
+
+            for item in items {
+                match item {
+                    ScanItem::Marker(marker) => found.markers.push(marker),
+                    ScanItem::Record(read, transaction) => {
+                        found.read += 1;
+                        let record = DisplayRecord { transaction, ..to_display_record(&read) };
+                        found.records.extend(self.scan.request().matches(&record).then_some(record));
+                    }
                 }
             }
-            *next = batch.header.next_offset();
+            if found.read >= SCANNED_MAX {
+                break;
+            }
         }
-        Some(())
+        TailUpdate { records: found.records, markers: found.markers, read: found.read, ..self.scan.take_status() }
+    }
+
+    /// Gives each partition the batches that it asks for.
+    fn fetch(&mut self, world: &World) {
+        let name = self.scan.request().topic.clone();
+        let found =
+            newest_image(world).and_then(|image| Some((*image.topic_ids.get(&name)?, image.topic_by_name(&name)?)));
+        let Some((topic_id, topic)) = found else { return self.scan.on_topic_missing() };
+        self.scan.on_topic(topic_id.0.as_u128(), topic.partitions.keys().copied());
+
+        for partition in self.scan.partitions_mut() {
+            let named = PartitionArg { topic: name.clone(), partition: partition.number() };
+            let leader = world.leader(&named).flatten().and_then(|leader| world.nodes.get(&leader));
+            let log = leader.and_then(|node| node.disk.partition_log(PartitionId::new(topic_id, named.partition)));
+            let high_watermark = world.partition_metric(PartitionMetric::HighWatermark, &named, None);
+
+            partition.is_unavailable = log.is_none() || high_watermark.is_none();
+            if let Some((log, high_watermark)) = log.zip(high_watermark) {
+                fetch_partition(partition, log, high_watermark.max(log.start_offset));
+            }
+        }
+    }
+}
+
+fn fetch_partition(partition: &mut PartitionScan, log: &SimDiskPartitionLog, high_watermark: i64) {
+    let start = partition.pending_start().map_or(0, |from| find_start_offset(log, high_watermark, from));
+    partition.set_log(log.start_offset..high_watermark, start);
+
+    while partition.has_backlog()
+        && let Some(ScanRequest::Fetch(offset, _)) = partition.next_request()
+    {
+        let batches = log.batches_from(offset).take_while(|batch| batch.header.base_offset < high_watermark);
+        // Without a stable offset every transaction is open until its marker is read.
+        let part = FetchReplyPartition {
+            high_watermark,
+            last_stable_offset: 0,
+            records: batches.take(FETCHED_BATCHES_MAX).cloned().collect(),
+            ..FetchReplyPartition::from_error(partition.number(), ErrorCode::None)
+        };
+        partition.on_fetched(offset, ScanIsolation::ReadUncommitted, &part, true);
+    }
+}
+
+fn find_start_offset(log: &SimDiskPartitionLog, high_watermark: i64, from: TailStart) -> i64 {
+    match from {
+        TailStart::End | TailStart::Last(0) => high_watermark,
+        TailStart::Start => log.start_offset,
+        TailStart::Offset(offset) => offset,
+        TailStart::Last(count) => {
+            let is_visible =
+                |batch: &&Batch| !batch.header.is_control() && batch.header.next_offset() <= high_watermark;
+            let batches = log.batches.iter().rev().filter(is_visible);
+            let mut newest_first =
+                batches.flat_map(|batch| records::decode(batch).unwrap_or_default().into_iter().rev());
+            newest_first.nth(count as usize - 1).map_or(log.start_offset, |record| record.offset)
+        }
+        TailStart::Time(time_ms) => {
+            let batch = log.batches.iter().find(|batch| batch.header.max_timestamp >= time_ms);
+            let records = batch.map(|batch| records::decode(batch).unwrap_or_default()).unwrap_or_default();
+            let first = records.iter().find(|record| record.timestamp >= time_ms);
+            first.map_or(high_watermark, |record| record.offset)
+        }
     }
 }

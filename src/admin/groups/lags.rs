@@ -1,0 +1,228 @@
+//! The members and the lag of every group, for `kafkarium groups`.
+//!
+//! Invariants: groups share their requests, so the cost grows only slowly with their number. A value that cannot be found is
+//! unknown, and never 0.
+
+use super::super::{Transport, fetch_metadata, send_request, topics};
+use super::{OffsetsByPartition, PLACEHOLDER, describe, fetch_committed, to_group_id};
+use crate::AdminError;
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use kafka_protocol::messages::{
+    BrokerId as WireBrokerId, ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListOffsetsRequest,
+    OffsetFetchRequest,
+};
+use kafkarium_base::format::format_table;
+use kafkarium_base::groups::{NON_CONSUMER_GROUP_TYPES, lag};
+use kafkarium_client::DestinationBroker;
+use kafkarium_client::metadata::to_topic_name;
+use kafkarium_command::Reply;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most groups in one request.
+const GROUPS_PER_REQUEST: usize = 200;
+/// The type of the groups of KIP-848.
+const CONSUMER_GROUP_TYPE: &str = "consumer";
+
+/// The sum of a group's lags.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct TotalLag {
+    /// `None` if no partition has a known lag.
+    records: Option<u64>,
+    /// The committed offsets, or the end of a partition, are unknown.
+    is_incomplete: bool,
+}
+
+impl TotalLag {
+    const UNKNOWN: TotalLag = TotalLag { records: None, is_incomplete: true };
+
+    fn of(lags: impl Iterator<Item = Option<u64>> + Clone) -> TotalLag {
+        let is_incomplete = lags.clone().any(|lag| lag.is_none());
+        let records = lags.flatten().reduce(u64::saturating_add).filter(|sum| *sum > 0 || !is_incomplete);
+        TotalLag { records, is_incomplete }
+    }
+
+    fn to_text(self) -> String {
+        match (self.records, self.is_incomplete) {
+            (None, true) => "unknown".to_owned(),
+            (None, false) => PLACEHOLDER.to_owned(),
+            (Some(lag), true) => format!("≥{lag}"),
+            (Some(lag), false) => lag.to_string(),
+        }
+    }
+}
+
+/// What was found of the groups, by their names.
+#[derive(Default)]
+struct Measurements {
+    members: BTreeMap<String, usize>,
+    offsets: BTreeMap<String, OffsetsByPartition>,
+    lags: BTreeMap<String, TotalLag>,
+}
+
+/// Adds the members and the lag to the table and to the data of `group list`.
+pub fn with_members_and_lag(list: Reply, transport: &mut dyn Transport) -> Reply {
+    let (text, mut groups) = match list {
+        Reply::Done { text, data: Value::Array(groups) } if !groups.is_empty() => (text, groups),
+        other => return other,
+    };
+    let found = measure(&groups, transport);
+
+    let mut lines = text.lines();
+    let heading = lines.next().unwrap_or_default();
+    let mut rows = Vec::new();
+    for (group, line) in groups.iter_mut().zip(&mut lines) {
+        let name = group["group"].as_str().unwrap_or_default();
+        let members = found.members.get(name);
+        let lag = found.lags.get(name).copied().unwrap_or(TotalLag::UNKNOWN);
+
+        rows.push(vec![
+            line.to_owned(),
+            members.map_or_else(|| PLACEHOLDER.to_owned(), usize::to_string),
+            lag.to_text(),
+        ]);
+        group["members"] = json!(members);
+        group["lag"] = json!(lag.records);
+        group["lag_is_incomplete"] = json!(lag.is_incomplete);
+    }
+
+    let table = format_table(&[heading, "MEMBERS", "LAG"], &rows);
+    let text = Vec::from_iter([table.as_str()].into_iter().chain(lines)).join("\n");
+    Reply::success_with_data(text, Value::Array(groups))
+}
+
+fn measure(groups: &[Value], transport: &mut dyn Transport) -> Measurements {
+    let mut found = Measurements::default();
+    let mut batches: BTreeMap<(BrokerId, bool), Vec<&str>> = BTreeMap::new();
+    for group in groups {
+        let name = group["group"].as_str().unwrap_or_default();
+        let kind = group["type"].as_str().unwrap_or_default().to_lowercase();
+        let coordinator = group["coordinator"].as_i64().and_then(|id| i32::try_from(id).ok()).unwrap_or(-1);
+
+        if NON_CONSUMER_GROUP_TYPES.contains(&kind.as_str()) {
+            found.describe_alone(name, transport);
+        } else {
+            batches.entry((BrokerId(coordinator), kind == CONSUMER_GROUP_TYPE)).or_default().push(name);
+        }
+    }
+
+    for ((coordinator, is_consumer_protocol), names) in batches {
+        for names in names.chunks(GROUPS_PER_REQUEST) {
+            found
+                .members
+                .extend(count_members(names, is_consumer_protocol, coordinator, transport).unwrap_or_default());
+            found.offsets.extend(fetch_offsets(names, coordinator, transport));
+        }
+    }
+
+    let read: BTreeSet<&(String, i32)> = found.offsets.values().flat_map(BTreeMap::keys).collect();
+    let ends = fetch_ends(&read, transport);
+    for (name, offsets) in &found.offsets {
+        let lags = offsets.iter().map(|(partition, offset)| Some(lag(*offset, *ends.get(partition)?)));
+        found.lags.insert(name.clone(), TotalLag::of(lags));
+    }
+    found
+}
+
+impl Measurements {
+    /// Share groups and Streams groups are few, and have requests of their own.
+    fn describe_alone(&mut self, name: &str, transport: &mut dyn Transport) {
+        let Ok(Reply::Done { data, .. }) = describe::describe(name, transport) else { return };
+        self.members.extend(data["members"].as_array().map(|members| (name.to_owned(), members.len())));
+
+        let Some(partitions) = data["partitions"].as_array() else { return };
+        let started = partitions.iter().filter(|part| !part["committed"].is_null() || !part["lag"].is_null());
+        self.lags.insert(name.to_owned(), TotalLag::of(started.map(|part| part["lag"].as_u64())));
+    }
+}
+
+fn count_members(
+    names: &[&str],
+    is_consumer_protocol: bool,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<Vec<(String, usize)>, AdminError> {
+    let to = DestinationBroker::Broker(coordinator);
+    let ids = names.iter().map(|name| to_group_id(name)).collect();
+
+    if is_consumer_protocol {
+        let request = ConsumerGroupDescribeRequest::default().with_group_ids(ids);
+        let groups = send_request!(transport, to, ConsumerGroupDescribe, request)?.groups;
+        let described = groups.iter().filter(|group| group.error_code == 0);
+        return Ok(described.map(|group| (group.group_id.to_string(), group.members.len())).collect());
+    }
+
+    let groups =
+        send_request!(transport, to, DescribeGroups, DescribeGroupsRequest::default().with_groups(ids))?.groups;
+    let described = groups.iter().filter(|group| group.error_code == 0);
+    Ok(described.map(|group| (group.group_id.to_string(), group.members.len())).collect())
+}
+
+/// The committed offsets of those groups for which the coordinator returns them.
+fn fetch_offsets(
+    names: &[&str],
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> BTreeMap<String, OffsetsByPartition> {
+    let group = |name: &&str| {
+        OffsetFetchRequestGroup::default().with_group_id(to_group_id(name)).with_member_epoch(-1).with_topics(None)
+    };
+    let request = OffsetFetchRequest::default().with_groups(names.iter().map(group).collect());
+
+    let groups = match send_request!(transport, DestinationBroker::Broker(coordinator), OffsetFetch, request) {
+        Ok(response) if response.groups.len() == names.len() => response.groups,
+        Err(error) if error.is_temporary() => return BTreeMap::new(),
+        // Before Kafka 3.0 a request has a single group.
+        _ => {
+            let alone = |name: &&str| Some(((*name).to_owned(), fetch_committed(name, coordinator, transport).ok()?));
+            return names.iter().filter_map(alone).collect();
+        }
+    };
+
+    let mut found = BTreeMap::new();
+    for (name, group) in names.iter().zip(groups).filter(|(_, group)| group.error_code == 0) {
+        // The response of an old broker does not name its only group.
+        let name = if names.len() == 1 { (*name).to_owned() } else { group.group_id.to_string() };
+        let offsets: &mut OffsetsByPartition = found.entry(name).or_default();
+        for topic in &group.topics {
+            let committed = topic.partitions.iter().filter(|part| part.committed_offset >= 0);
+            offsets
+                .extend(committed.map(|part| ((topic.name.to_string(), part.partition_index), part.committed_offset)));
+        }
+    }
+    found
+}
+
+/// The high watermarks of those partitions whose leader answers, with one request to each leader.
+fn fetch_ends(wanted: &BTreeSet<&(String, i32)>, transport: &mut dyn Transport) -> OffsetsByPartition {
+    let mut by_leader: BTreeMap<BrokerId, BTreeMap<String, Vec<ListOffsetsPartition>>> = BTreeMap::new();
+    for topic in fetch_metadata(None, transport).map(|metadata| metadata.topics).unwrap_or_default() {
+        for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
+            let key = (topics::topic_name_of(&topic), partition.partition_index);
+            if wanted.contains(&key) {
+                let part = ListOffsetsPartition::default().with_partition_index(key.1).with_timestamp(topics::LATEST);
+                by_leader.entry(BrokerId(partition.leader_id.0)).or_default().entry(key.0).or_default().push(part);
+            }
+        }
+    }
+
+    let mut ends = OffsetsByPartition::new();
+    for (leader, topics) in by_leader {
+        let topic = |(name, parts): (String, _)| {
+            ListOffsetsTopic::default().with_name(to_topic_name(&name)).with_partitions(parts)
+        };
+        let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1));
+        let request = Request::ListOffsets(request.with_topics(topics.into_iter().map(topic).collect()));
+
+        let result = transport.send_best_effort(DestinationBroker::Broker(leader), request);
+        let Ok(Response::ListOffsets(response)) = result else { continue };
+        for topic in &response.topics {
+            let answered = topic.partitions.iter().filter(|part| part.error_code == 0);
+            ends.extend(answered.map(|part| ((topic.name.to_string(), part.partition_index), part.offset)));
+        }
+    }
+    ends
+}

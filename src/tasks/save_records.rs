@@ -1,0 +1,150 @@
+//! Writes the records that the console has selected to a file, in a format of `consume`.
+//!
+//! Invariants: an existing file is never overwritten. A file that would lack records is removed.
+
+use super::one_shot::{CLIENT_ID, to_decoded_record};
+use super::tail::{POLL_TIMEOUT, STEP_ITEMS, take_scan_status};
+use crate::WorkloadTasks;
+use bytes::Bytes;
+use kafkarium_base::format::format_counted_noun;
+use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_command::DisplayRecord;
+use kafkarium_net::TcpClientDriver;
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_schemas::{KeyOrValue, TopicSchemas, wire};
+use kafkarium_view::{RecordFileFormat, SaveRecordsRequest};
+use kafkarium_workload::COMMAND_TIMEOUT;
+use kafkarium_workload::scan::client::TopicScanClient;
+use kafkarium_workload::scan::{ScanItem, TopicScan};
+use serde_json::{Value, json};
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::runtime::Handle;
+
+/// The work of saving records, which blocks its thread.
+pub(crate) struct RecordSaver {
+    runtime: Handle,
+    config: ConnectionConfig,
+    schemas: Option<Arc<TopicSchemas>>,
+    request: SaveRecordsRequest,
+}
+
+impl RecordSaver {
+    pub(crate) fn new(workload: &WorkloadTasks, request: &SaveRecordsRequest) -> RecordSaver {
+        RecordSaver {
+            runtime: workload.runtime.clone(),
+            config: workload.connection_config(CLIENT_ID),
+            schemas: workload.schemas(),
+            request: request.clone(),
+        }
+    }
+
+    /// Writes the file, and returns a sentence about it.
+    ///
+    /// # Errors
+    /// If the file exists or cannot be written, or a partition cannot be read.
+    pub(crate) fn run(&self) -> Result<String, String> {
+        let path = &self.request.path;
+        let file = File::create_new(path).map_err(|error| match error.kind() {
+            io::ErrorKind::AlreadyExists => format!("{} exists: choose another name", path.display()),
+            _ => format!("Cannot write {}: {error}", path.display()),
+        })?;
+
+        match self.write_all(&mut BufWriter::new(file)) {
+            Ok(count) => Ok(format!("Saved {} to {}", format_counted_noun(count, "record"), path.display())),
+            Err(error) => {
+                drop(std::fs::remove_file(path));
+                Err(format!("{} was not saved: {error}", path.display()))
+            }
+        }
+    }
+
+    /// Returns the number of records.
+    fn write_all(&self, out: &mut impl Write) -> io::Result<usize> {
+        let records = &self.request.records;
+        let mut driver = self.runtime.block_on(async {
+            let config = self.config.clone().with_current_broker_first(&records.topic).await;
+            TcpClientDriver::from_config(TopicScanClient::new(TopicScan::bounded(records)), config)
+        });
+
+        let mut count = 0;
+        let mut progress_at = Instant::now();
+        loop {
+            let items = driver.client.scan.take(STEP_ITEMS);
+            let has_more = !items.is_empty();
+            for item in items {
+                let ScanItem::Record(read, transaction) = item else { continue };
+                if records.matches(&DisplayRecord { transaction, ..to_decoded_record(&read, self.schemas.as_deref()) })
+                {
+                    self.write_record(read, out)?;
+                    count += 1;
+                }
+            }
+
+            // A partition may get a leader again.
+            let status = take_scan_status(&mut driver);
+            if status.problem.is_empty() && status.left == Some(0) {
+                return out.flush().map(|()| count);
+            } else if has_more || status.problem.is_empty() {
+                progress_at = Instant::now();
+            } else if progress_at.elapsed() > COMMAND_TIMEOUT {
+                return Err(io::Error::other(status.problem));
+            }
+            self.runtime.block_on(driver.step(if has_more { Duration::ZERO } else { POLL_TIMEOUT }));
+        }
+    }
+
+    fn write_record(&self, mut read: ConsumerRecord, out: &mut impl Write) -> io::Result<()> {
+        let schemas = self.schemas.as_deref();
+        match self.request.format {
+            RecordFileFormat::Json => serde_json::to_writer(&mut *out, &record_to_json(&read, schemas))?,
+            RecordFileFormat::Text => {
+                if let Some(schemas) = schemas {
+                    schemas.decode_in_place(&mut read);
+                }
+                out.write_all(read.record.value.as_deref().unwrap_or_default())?;
+            }
+        }
+        out.write_all(b"\n")
+    }
+}
+
+/// A record as a JSON object. With `schemas` key and value are decoded; bytes that do not fit stay, with the reason
+/// beside them.
+pub fn record_to_json(record: &ConsumerRecord, schemas: Option<&TopicSchemas>) -> Value {
+    let mut object = json!({
+        "topic": record.partition.topic, "partition": record.partition.partition, "offset": record.record.offset,
+        "timestamp": record.record.timestamp, "leader_epoch": record.leader_epoch,
+    });
+    for (part, bytes) in [(KeyOrValue::Key, &record.record.key), (KeyOrValue::Value, &record.record.value)] {
+        let name = part.name();
+        let bytes = bytes.as_deref();
+        let id_header = wire::id_header(&record.record.headers, part);
+        let text = match schemas
+            .zip(bytes)
+            .and_then(|(schemas, bytes)| schemas.decode(&record.partition.topic, part, bytes, id_header))
+        {
+            Some(Ok(text)) => Some(json!(text)),
+            Some(Err(reason)) => {
+                object[format!("{name}_error")] = json!(reason);
+                None
+            }
+            None => bytes.map(std::str::from_utf8).transpose().ok().map(|text| json!(text)),
+        };
+        match text {
+            Some(text) => object[name] = text,
+            None => object[format!("{name}_hex")] = json!(hex::encode(bytes.unwrap_or_default())),
+        }
+    }
+    if !record.record.headers.is_empty() {
+        let pair = |(name, value): &(String, Option<Bytes>)| match value.as_deref().map(std::str::from_utf8) {
+            None => json!([name, null]),
+            Some(Ok(text)) => json!([name, text]),
+            Some(Err(_)) => json!([name, {"hex": hex::encode(value.as_deref().unwrap_or_default())}]),
+        };
+        object["headers"] = record.record.headers.iter().map(pair).collect();
+    }
+    object
+}

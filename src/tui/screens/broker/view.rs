@@ -1,0 +1,161 @@
+//! Draws the page of a broker.
+//!
+//! ```text
+//!  Broker 2 ──────────────────────────────────────────────── running
+//!  address  localhost:9093   rack  b   role  broker, active controller
+//!  LOG DIRECTORY  REPLICAS    SIZE     FREE
+//!  /data/2              14  48 MiB  310 GiB
+//!  Leads ──────────────────────────────────────────────────── 1 of 3
+//!  Settings ─────────────────────────────────────────────── 1 of 120
+//! ```
+
+use super::state::{BrokerDescription, BrokerPage, BrokerSetting, LedTopic, LogDir};
+use super::update::{LEADS, SETTINGS};
+use crate::layout::ScreenLayout;
+use crate::list::{Cell, Column, List, ListFocus};
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_count, format_size};
+use crate::pen::{Pen, styled};
+use crate::theme::ColorRole;
+use crate::widgets::mark;
+use crate::widgets::panel::{Panel, stack};
+use kafkarium_view::{BrokerCard, BrokerState, ClusterView, QuorumRoleView, is_internal};
+use ratatui::layout::{Margin, Rect};
+
+/// The title and the two rows of facts.
+const FACT_ROWS: u16 = 3;
+/// The height of a list without the focus, and of the log directories.
+const FEW_ROWS: u16 = 4;
+
+fn description(page: &BrokerPage) -> Option<&BrokerDescription> {
+    page.description.as_ref()?.as_ref().ok()
+}
+
+pub(super) fn lead_list(page: &BrokerPage) -> List<'_, &LedTopic> {
+    let columns = vec![
+        Column::name("TOPIC", |led: &&LedTopic| {
+            Cell::new(led.topic.clone(), if is_internal(&led.topic) { ColorRole::Dim } else { ColorRole::Text })
+        }),
+        Column::number("LEADS", |led: &&LedTopic| {
+            Cell::new(format_count(led.partitions.len() as u64), ColorRole::Text)
+        }),
+        Column::text("PARTITIONS", 10, |led: &&LedTopic| {
+            Cell::new(Vec::from_iter(led.partitions.iter().map(i32::to_string)).join(", "), ColorRole::Dim)
+        })
+        .preferring(10),
+    ];
+    let rows = description(page).into_iter().flat_map(|description| &description.leads);
+    List::new(columns, rows).arranged(&page.leads, |led| led.topic.clone())
+}
+
+pub(super) fn setting_list(page: &BrokerPage) -> List<'_, &BrokerSetting> {
+    let role = |setting: &BrokerSetting| if setting.source == "default" { ColorRole::Dim } else { ColorRole::Text };
+    let columns = vec![
+        Column::name("SETTING", move |setting: &&BrokerSetting| Cell::new(setting.name.clone(), role(setting))),
+        Column::text("VALUE", 14, move |setting: &&BrokerSetting| {
+            let absent = if setting.sensitive { "hidden" } else { UNKNOWN };
+            Cell::new(setting.value.clone().unwrap_or_else(|| absent.to_owned()), role(setting))
+        })
+        .preferring(20),
+        Column::word("SET BY", |setting: &&BrokerSetting| Cell::new(setting.source.clone(), ColorRole::Dim)),
+    ];
+    let rows = description(page).into_iter().flat_map(|description| &description.settings);
+    List::new(columns, rows).arranged(&page.settings, |setting| setting.name.clone())
+}
+
+fn log_dir_list(description: &BrokerDescription) -> List<'_, &LogDir> {
+    let size = |dir: &LogDir, bytes: Option<u64>| {
+        Cell::number(bytes.filter(|_| dir.error.is_none()), format_size, ColorRole::Text)
+    };
+    let columns = vec![
+        Column::name("LOG DIRECTORY", |dir: &&LogDir| Cell::new(dir.path.clone(), ColorRole::Text)),
+        Column::number("REPLICAS", |dir: &&LogDir| match &dir.error {
+            Some(error) => Cell::new(error.clone(), ColorRole::Dead),
+            None => Cell::new(format_count(dir.replicas), ColorRole::Text),
+        }),
+        Column::number("SIZE", move |dir: &&LogDir| size(dir, Some(dir.bytes))),
+        Column::number("FREE", move |dir: &&LogDir| size(dir, dir.usable_bytes)),
+    ];
+    let empty_text = format!("Its log directories are unknown. {}", description.log_dirs_error);
+    List::new(columns, &description.log_dirs).if_empty(empty_text, ColorRole::Dim)
+}
+
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+    let card = model.cluster.broker.and_then(|id| view.node(id));
+    let (Some(page), Some(card)) = (&model.cluster.broker_page, card) else { return };
+    let [facts, rest] = stack(frame.body, [(0, FACT_ROWS), (1, u16::MAX)]);
+    draw_facts(pen, view, card, description(page), facts);
+
+    let Some(description) = description(page) else {
+        let text = match &page.description {
+            Some(Err(reason)) => reason,
+            _ if page.requested.is_some() => "Asking the broker…",
+            _ if view.node_name(card.id).is_dedicated_controller => {
+                "Clients cannot ask a dedicated controller for more."
+            }
+            _ if card.state == BrokerState::Running => "Its log directories and settings are not recorded.",
+            _ => "Its log directories and settings are unknown while it does not serve clients.",
+        };
+        pen.draw_paragraph(rest.inner(Margin::new(1, 0)), rest.y, text, pen.theme.fg(ColorRole::Dim));
+        return;
+    };
+
+    let focus = |is_focused| ListFocus::focused_or(is_focused, ListFocus::Unfocused);
+    let log_dirs = log_dir_list(description);
+    let leads = lead_list(page)
+        .interactive(&LEADS, focus(!page.is_settings_focused))
+        .titled(Panel::new("Leads"))
+        .if_empty("It leads no partition.", ColorRole::Dim);
+    let settings = setting_list(page)
+        .interactive(&SETTINGS, focus(page.is_settings_focused))
+        .titled(Panel::new("Settings"))
+        .if_empty(format!("Its settings are unknown. {}", description.settings_error), ColorRole::Dim);
+
+    // The list that has the focus gets the height.
+    let lead_rows = if page.is_settings_focused { leads.full_height().min(FEW_ROWS) } else { leads.full_height() };
+    let dir_rows = log_dirs.full_height().min((rest.height / 3).max(FEW_ROWS));
+    let steps = [(0, dir_rows), (1, lead_rows.min(FEW_ROWS)), (2, FEW_ROWS), (1, lead_rows), (2, u16::MAX)];
+    let [dirs_area, leads_area, settings_area] = stack(rest, steps);
+    log_dirs.draw(pen, dirs_area);
+    leads.draw(pen, leads_area);
+    settings.draw(pen, settings_area);
+}
+
+fn draw_facts(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    card: &BrokerCard,
+    description: Option<&BrokerDescription>,
+    area: Rect,
+) {
+    let theme = pen.theme;
+    let name = view.node_name(card.id);
+    let state = mark::broker_indicator(card);
+    let status = vec![styled(format!("{} {}", state.glyph, state.label), theme.fg(state.role))];
+    let rows = Panel::new(format!("{name:#}")).with_status(status).draw(pen, area);
+
+    let address = match description {
+        Some(description) => description.address.clone(),
+        None if card.port > 0 && view.host.world.is_none() => format!("port {}", card.port),
+        None => UNKNOWN.to_owned(),
+    };
+    let role = match (name.is_dedicated_controller, card.quorum) {
+        (true, QuorumRoleView::Controller) => "active controller",
+        (true, _) => "controller",
+        (false, QuorumRoleView::Controller) => "broker and active controller",
+        (false, QuorumRoleView::Voter | QuorumRoleView::Candidate) => "broker and voter",
+        (false, QuorumRoleView::Observer) => "broker",
+    };
+    let leads = format!("{} of its {} replicas", format_count(card.leaders.into()), format_count(card.replicas.into()));
+    let facts = [
+        [("address ", address), ("rack ", card.rack.clone().unwrap_or_else(|| "none".to_owned()))],
+        [("role    ", role.to_owned()), ("leads ", leads)],
+    ];
+
+    for (facts, y) in facts.into_iter().zip(rows.y..rows.bottom()) {
+        let pieces = facts.map(|(label, value)| {
+            [styled(label, theme.fg(ColorRole::Dim)), styled(format!("{value}   "), theme.fg(ColorRole::Text))]
+        });
+        pen.draw_styled(rows.x, y, rows.width, pieces.as_flattened());
+    }
+}

@@ -1,0 +1,104 @@
+//! The rows of the loads and consumers that the console has started, and their actions.
+//!
+//! ```text
+//!  OWN CLIENT    DOES
+//!  demo          writes clicks +2    200/s
+//!  orders-app-1  reads in orders-app        suspended
+//! ```
+
+use super::state::ClientRow;
+use crate::list::{Cell, Column};
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::numbers::format_count;
+use crate::overlays::menu::{Actions, MenuItem};
+use crate::screen::Screen;
+use crate::screens::groups::paused_consumers;
+use crate::theme::ColorRole;
+use crate::update::changes;
+use kafkarium_command::{Command, ConsumeCommand, LoadControlAction, ProduceOrStopCommand};
+use kafkarium_view::{ClusterView, OwnClient};
+
+/// What a key does to a client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ClientAction {
+    Stop,
+    Kill,
+    Suspend,
+    Resume,
+}
+
+/// The selected client, while its row has the keys.
+pub(crate) fn selected(model: &Model) -> Option<&OwnClient> {
+    let is_visible = model.screen == Screen::Cluster && model.cluster.broker_page.is_none();
+    let row = model.cluster.focused_client_row().filter(|_| is_visible)?;
+    model.view.own_clients.iter().find(|client| ClientRow::of_own_client(client) == *row)
+}
+
+pub(crate) fn is_suspended(view: &ClusterView, client: &OwnClient) -> bool {
+    match &client.group {
+        Some(group) => paused_consumers(view, Some(group)).any(|name| *name == *client.name),
+        None => client.is_paused,
+    }
+}
+
+pub(crate) fn command_line(client: &OwnClient, action: ClientAction) -> String {
+    let name = client.name.to_string();
+    let control = |name, action| Command::Produce(ProduceOrStopCommand::Control { name, action });
+
+    let command = match (client.group.is_some(), action) {
+        (false, ClientAction::Stop) => Command::Produce(ProduceOrStopCommand::Stop { name: Some(name) }),
+        (false, ClientAction::Kill) => control(name, LoadControlAction::Kill),
+        (false, ClientAction::Suspend) => control(name, LoadControlAction::Pause),
+        (false, ClientAction::Resume) => control(name, LoadControlAction::Resume),
+        (true, ClientAction::Stop) => Command::Consume(ConsumeCommand::Stop { name: Some(name) }),
+        (true, ClientAction::Kill) => Command::Consume(ConsumeCommand::Kill { name }),
+        (true, ClientAction::Suspend) => Command::Consume(ConsumeCommand::Pause { name }),
+        (true, ClientAction::Resume) => Command::Consume(ConsumeCommand::Resume { name }),
+    };
+    command.to_string()
+}
+
+pub(super) fn stop_selected(model: &mut Model) -> Vec<Cmd> {
+    Vec::from_iter(selected(model).map(|client| Cmd::Run(command_line(client, ClientAction::Stop))))
+}
+
+/// The commands on the selected client, or else those on the selected broker and partition.
+pub(super) fn actions(model: &Model) -> Actions {
+    let Some(client) = selected(model) else { return changes::broker_and_partition_actions(model) };
+    if client.group.is_some() {
+        return changes::consumer_actions(&client.name);
+    }
+
+    let item = |key, text, note, action| MenuItem::command(key, text, note, command_line(client, action));
+    let items = vec![
+        item('Q', "stop", "it waits for the records in flight", ClientAction::Stop),
+        match client.is_paused {
+            true => item('S', "resume", "it writes again", ClientAction::Resume),
+            false => item('S', "suspend", "it sends no new records", ClientAction::Suspend),
+        },
+        item('K', "kill", "records in flight get no acknowledgement", ClientAction::Kill),
+    ];
+    Actions { title: format!("Load {}", client.name), items }
+}
+
+pub(super) fn columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, &'a OwnClient>> {
+    vec![
+        Column::name("OWN CLIENT", |client: &&'a OwnClient| Cell::new(&*client.name, ColorRole::Client)).preferring(30),
+        Column::text("DOES", 16, |client: &&OwnClient| {
+            let text = match (&client.group, &client.topics[..]) {
+                (Some(group), _) => format!("reads in {group}"),
+                (None, [first, others @ ..]) if !others.is_empty() => format!("writes {first} +{}", others.len()),
+                (None, topics) => format!("writes {}", topics.concat()),
+            };
+            Cell::new(text, ColorRole::Dim)
+        })
+        .preferring(30),
+        Column::number("", |client: &&OwnClient| match client.group {
+            _ if is_suspended(view, client) => Cell::new("suspended", ColorRole::Lag),
+            Some(_) => Cell::new("", ColorRole::Text),
+            None => Cell::new(format!("{}/s", format_count(client.acked_per_s)), ColorRole::Text),
+        })
+        .at_least(9),
+    ]
+}
