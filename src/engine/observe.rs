@@ -93,13 +93,21 @@ pub enum PartitionElectionReason {
     NoneEligible,
 }
 
-/// A case in which the controller keeps records or a leader, and Kafka's does not.
+/// A case in which kafkarium recovers from a failure, and Kafka does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FailoverDifference {
     /// `min.insync.replicas` changed while the partition had no leader. Kafka clears the eligible replicas.
     EligibleReplicasKept,
     /// The last leader returned with an empty disk. Kafka still elects it as the last resort.
     EmptyLeaderExcluded(BrokerId),
+    /// A transaction ends while one of its partitions has no leader. Kafka completes it without that marker (KAFKA-20734).
+    MarkerAwaitsLeader,
+    /// A topic was deleted while a group had no coordinator. Kafka keeps the group's offsets, also for a new topic of that name.
+    DeletedTopicOffsetsRemoved,
+    /// A log has been cut below the start offset of a share group. Kafka keeps that offset, and skips the new records before it.
+    ShareStartOffsetLowered,
+    /// A producer repeats a batch from before a restart that is not its last one. Kafka has forgotten it.
+    OlderBatchRecognized,
 }
 
 impl FailoverDifference {
@@ -108,6 +116,10 @@ impl FailoverDifference {
         match self {
             FailoverDifference::EligibleReplicasKept => "eligible_replicas_kept",
             FailoverDifference::EmptyLeaderExcluded(_) => "empty_leader_excluded",
+            FailoverDifference::MarkerAwaitsLeader => "marker_awaits_leader",
+            FailoverDifference::DeletedTopicOffsetsRemoved => "deleted_topic_offsets_removed",
+            FailoverDifference::ShareStartOffsetLowered => "share_start_offset_lowered",
+            FailoverDifference::OlderBatchRecognized => "older_batch_recognized",
         }
     }
 }
@@ -153,7 +165,7 @@ pub enum EventKind {
     TopicDeleted { topic: String },
     /// From the controller.
     ReassignmentDone { partition: PartitionId, replicas: Vec<BrokerId> },
-    /// From the controller: the same step does harm on Kafka.
+    /// The same step does harm on Kafka.
     KafkaDiffers { partition: PartitionId, difference: FailoverDifference },
     /// This broker became the leader of a partition.
     BecameLeader { partition: PartitionId, leader_epoch: i32, log_end: i64, high_watermark: i64 },

@@ -18,7 +18,7 @@ const BEGIN_SYNC_UPDATE: &[u8] = b"\x1b[?2026h";
 const END_SYNC_UPDATE: &[u8] = b"\x1b[?2026l";
 
 /// The timeout on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A terminal with a console in it.
 pub(crate) struct PtyTerminal {

@@ -1,5 +1,5 @@
-//! DescribeGroups (key 15, versions 0 to 6): the state and members of a group. Subscriptions and assignments are
-//! returned only for a stable group.
+//! DescribeGroups (key 15, versions 0 to 6): the state and members of a group. Subscriptions are returned only for
+//! a stable group. A member keeps its assignment during a rebalance (`ClassicGroupMember.describeNoMetadata`).
 
 use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;
@@ -71,13 +71,13 @@ fn describe_group(group: &ClassicGroup, version: i16) -> DescribedGroup {
         let mut described = DescribedGroupMember::default()
             .with_member_id(to_str_bytes(&member.id))
             .with_client_id(to_str_bytes(&member.client_id))
-            .with_client_host(to_str_bytes(&member.client_host));
+            .with_client_host(to_str_bytes(&member.client_host))
+            .with_member_assignment(member.assignment.clone());
         if version >= 4 {
             described.group_instance_id = member.instance.as_deref().map(to_str_bytes);
         }
         if let Some(protocol) = protocol {
             described.member_metadata = member.protocol_metadata(protocol);
-            described.member_assignment = member.assignment.clone();
         }
         described
     };

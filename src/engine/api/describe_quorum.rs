@@ -67,20 +67,19 @@ fn describe_metadata_partition(
     version: i16,
 ) -> PartitionData {
     let snapshot = quorum.status();
+    let replicas =
+        quorum.describe(now).map(|described| [described.voters, described.observers].concat()).unwrap_or_default();
+    let to_wall_ms = |at: Option<Instant>| match at {
+        Some(at) => wall.0 - i64::try_from(now.duration_since(at).as_millis()).expect("less than 292 million years"),
+        None => -1,
+    };
     let state = |id: BrokerId| {
         let follower = snapshot.followers.iter().find(|(follower, _, _)| *follower == id);
         let is_self = snapshot.leader == Some(id);
         let log_end = if is_self { snapshot.log_end } else { follower.map_or(-1, |(_, end, _)| *end) };
-        let fetched_ms = match follower {
-            _ if is_self => wall.0,
-            Some((_, _, at)) => {
-                wall.0
-                    - i64::try_from(now.duration_since(*at).as_millis())
-                        .expect("a duration of less than 292 million years")
-            }
-            None => -1,
-        };
-        let caught_up = if log_end >= snapshot.high_watermark { fetched_ms } else { -1 };
+        let fetched_ms = if is_self { wall.0 } else { to_wall_ms(follower.map(|(_, _, at)| *at)) };
+        let caught_up =
+            to_wall_ms(replicas.iter().find(|replica| replica.broker == id).and_then(|replica| replica.last_caught_up));
         let directory = image.brokers.get(&id).map(|broker| &broker.directory).or(image.voters.get(&id));
         let directory =
             directory.filter(|_| version >= DIRECTORIES_FROM).map_or(uuid::Uuid::nil(), |directory| directory.0);

@@ -6,6 +6,7 @@
 
 use crate::coordinator::{CoordinatorContext, CoordinatorShard};
 use crate::io::Ctx;
+use crate::replica::append::BelowMinIsr;
 use kafkarium_base::mutant::Mutant;
 use kafkarium_base::time::Instant;
 use kafkarium_protocol::batch::Batch;
@@ -89,8 +90,9 @@ impl<A> CoordinatorPartition<A> {
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         batches: Vec<Batch>,
+        below_min_isr: BelowMinIsr,
     ) -> Result<i64, ErrorCode> {
-        context.replicas.append_as_coordinator(cx, context.env, self.id, self.leader_epoch, batches)
+        context.replicas.append_as_coordinator(cx, context.env, self.id, self.leader_epoch, batches, below_min_isr)
     }
 
     /// Adds a follow-up for a write. It runs when the high watermark reaches `end`, or at the deadline.

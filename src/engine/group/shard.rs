@@ -28,7 +28,8 @@ use crate::group::streams::record::StreamsGroupRecord;
 use crate::group::{ModernGroupKind, OFFSETS_TOPIC, offsets, responses};
 use crate::io::Ctx;
 use crate::log::is_commit_marker;
-use crate::observe::{EventKind, GroupCoordinatorEvent};
+use crate::observe::{EventKind, FailoverDifference, GroupCoordinatorEvent};
+use crate::replica::append::BelowMinIsr;
 use crate::share::settings::share_group_config;
 use crate::share::state_client::{ShareStateOperationPurpose, ShareStateRequestBatch};
 use crate::txn::markers::TxnMarkerId;
@@ -206,7 +207,7 @@ impl GroupShard {
     ) -> Result<i64, ErrorCode> {
         let limit = context.replicas.leader_log_info(self.id()).ok_or(ErrorCode::NotLeaderOrFollower)?.max_batch_bytes;
         let batches = build_batches(&records, producer, cx.wall.0, limit)?;
-        let end = self.partition.append(cx, context, batches)?;
+        let end = self.partition.append(cx, context, batches, BelowMinIsr::Append)?;
         let in_transaction =
             |producer_id, end| GroupImageChange::InTransaction { producer_id, end, records: records.clone() };
         match producer {
@@ -468,6 +469,23 @@ impl GroupShard {
         self.remove_deleted_topic_states(cx, context);
     }
 
+    /// Reports each deleted topic whose offsets a new coordinator finds, because Kafka's would keep them. The event names a
+    /// partition of the new topic of that name, or else this coordinator's own.
+    fn report_deleted_topic_offsets(&self, cx: &mut Ctx, context: &CoordinatorContext) {
+        let image = context.env.image;
+        let mut partitions = BTreeSet::new();
+        for (topic, committed) in self.appended.groups().flat_map(|(_, group)| &group.offsets) {
+            let stale = committed.iter().find(|(_, offset)| offsets::has_mismatched_topic_id(image, topic, offset));
+            let Some((number, _)) = stale else { continue };
+            let successor = image.topic_ids.get(&**topic).map(|id| PartitionId::new(*id, *number));
+            partitions.insert(successor.filter(|id| image.partition(*id).is_some()).unwrap_or(self.id()));
+        }
+
+        for partition in partitions {
+            cx.emit(EventKind::KafkaDiffers { partition, difference: FailoverDifference::DeletedTopicOffsetsRemoved });
+        }
+    }
+
     fn expire_offsets(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         let minutes = i64::try_from(context.env.config.offsets_retention_minutes).unwrap_or(i64::MAX);
         let retention_ms = minutes.saturating_mul(60_000);
@@ -596,6 +614,7 @@ impl CoordinatorShard for GroupShard {
         let groups = all.len();
         cx.emit(EventKind::Group(GroupCoordinatorEvent::CoordinatorLoaded { partition: self.id(), groups }));
         // Topics may have been deleted while no coordinator was active.
+        self.report_deleted_topic_offsets(cx, context);
         self.remove_deleted_topic_offsets(cx, context, &BTreeSet::new());
     }
 

@@ -172,6 +172,12 @@ impl ProducerStateManager {
         !self.producers.is_empty()
     }
 
+    /// Whether a producer has a remembered batch that ends in a range of offsets.
+    pub(super) fn has_batch_in(&self, producer_id: i64, offsets: std::ops::Range<i64>) -> bool {
+        let mut batches = self.producers.get(&producer_id).into_iter().flat_map(|producer| &producer.batches);
+        batches.any(|batch| offsets.contains(&batch.last_offset))
+    }
+
     /// The batch that this one repeats, if it is one of the last five: same epoch, same first and last sequence number.
     pub(super) fn find_duplicate(&self, header: &BatchHeader) -> Option<ProducerBatchMetadata> {
         let producer = self.producers.get(&header.producer_id)?;

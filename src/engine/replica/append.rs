@@ -51,6 +51,16 @@ pub(crate) struct ProduceAppendResult {
     pub is_duplicate: bool,
 }
 
+/// What happens to a coordinator's write while the ISR is smaller than `min.insync.replicas`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BelowMinIsr {
+    /// It is refused, like a write with `acks=all`.
+    Refuse,
+    /// It is appended and times out, and still takes effect when a replica returns. Kafka's coordinators of groups and share
+    /// partitions write with `acks=1`, and watch the high watermark themselves (`CoordinatorPartitionWriter`).
+    Append,
+}
+
 /// Why a client's batch was not appended.
 #[derive(Debug)]
 pub(crate) struct ProduceAppendError {
@@ -203,8 +213,8 @@ impl ReplicaManager {
     /// Appends a coordinator's records, all or none. Returns the offset after the last one.
     ///
     /// # Errors
-    /// `NOT_LEADER_OR_FOLLOWER` if this broker does not lead in that epoch, `NOT_ENOUGH_REPLICAS`, or why the log
-    /// refuses.
+    /// `NOT_LEADER_OR_FOLLOWER` if this broker does not lead in that epoch, `NOT_ENOUGH_REPLICAS` if `below_min_isr` says so,
+    /// or why the log refuses.
     pub(crate) fn append_as_coordinator(
         &mut self,
         cx: &mut Ctx,
@@ -212,11 +222,12 @@ impl ReplicaManager {
         id: PartitionId,
         leader_epoch: i32,
         batches: Vec<Batch>,
+        below_min_isr: BelowMinIsr,
     ) -> Result<i64, ErrorCode> {
         let found = self.replica_mut(id).filter(|replica| replica.leader_epoch == leader_epoch);
         let replica = found.ok_or(ErrorCode::NotLeaderOrFollower)?;
         let leader = replica.as_leader().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        if leader.is_under_min_isr(&replica.config) {
+        if below_min_isr == BelowMinIsr::Refuse && leader.is_under_min_isr(&replica.config) {
             return Err(ErrorCode::NotEnoughReplicas);
         }
 

@@ -4,6 +4,7 @@
 use super::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, ResponseIndex};
 use super::{NO_LEADER_EPOCH, ReplicaManager, ReplicaManagerContext, RequiredReplicaRole};
 use crate::io::Ctx;
+use crate::replica::append::BelowMinIsr;
 use crate::rpc::RpcTracker;
 use crate::txn::markers::{TxnMarkerId, marker_batch};
 use crate::txn::metadata::EPOCH_BUMP_VERSION;
@@ -76,7 +77,7 @@ impl ReplicaManager {
         }
 
         let batch = marker_batch(marker, cx.wall.0);
-        let end = self.append_as_coordinator(cx, env, id, leader_epoch, vec![batch])?;
+        let end = self.append_as_coordinator(cx, env, id, leader_epoch, vec![batch], BelowMinIsr::Refuse)?;
         self.replica_mut(id).expect("just written to").end_verification(marker.producer_id);
         Ok(end)
     }

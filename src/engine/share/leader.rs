@@ -8,6 +8,7 @@
 
 use crate::coordinator::{CoordinatorContext, TimerQueue};
 use crate::io::Ctx;
+use crate::observe::{EventKind, FailoverDifference};
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::in_flight::{AcknowledgementBatch, ShareGroupDeliveryConfig, ShareInFlightRecords, parse_acks};
 use crate::share::partition::{ShareAckOrigin, SharePartition, SharePartitionPhase, to_client_error};
@@ -470,6 +471,10 @@ fn load_in_flight_records(
     stored: &ShareStateResponse,
 ) -> Result<ShareInFlightRecords, ErrorCode> {
     let replica = context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)?;
+    if stored.start_offset > replica.log.end_offset() {
+        let difference = FailoverDifference::ShareStartOffsetLowered;
+        cx.emit(EventKind::KafkaDiffers { partition: key.partition, difference });
+    }
     if stored.start_offset != NO_START_OFFSET {
         return Ok(ShareInFlightRecords::load(stored.start_offset, &stored.batches, replica.log.end_offset()));
     }

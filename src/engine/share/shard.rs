@@ -8,6 +8,7 @@
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
 use crate::io::Ctx;
+use crate::replica::append::BelowMinIsr;
 use crate::share::record::{ShareStateRecord, StoredShareState, merge_state_batches};
 use crate::share::snapshot::SharePartitionProgressSnapshot;
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
@@ -155,7 +156,7 @@ impl ShareCoordinatorShard {
             builder.push(cx.wall.0, Some(&record.encode_key()), record.encode_value().as_deref(), &[]);
         }
         let batch = builder.build().map_err(|_| ErrorCode::UnknownServerError)?;
-        self.end = self.partition.append(cx, context, vec![batch])?;
+        self.end = self.partition.append(cx, context, vec![batch], BelowMinIsr::Append)?;
         written.into_iter().for_each(|record| self.apply(record));
         Ok(())
     }

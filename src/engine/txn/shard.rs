@@ -10,7 +10,8 @@
 use crate::coordinator::deferred_response::map_write_error;
 use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
 use crate::io::Ctx;
-use crate::observe::{EventKind, TransactionEvent};
+use crate::observe::{EventKind, FailoverDifference, TransactionEvent};
+use crate::replica::append::BelowMinIsr;
 use crate::txn::metadata::{TopicPartition, TransactionMetadata, TransactionStatus};
 use crate::txn::record::TransactionLogRecord;
 use crate::txn::requests::{CompletedAddPartitions, CrossShardTxnState};
@@ -37,6 +38,8 @@ struct PendingTxnMarkers {
     in_flight: BTreeSet<TopicPartition>,
     /// When the `unsent` ones are sent again. There is one timer for all: with one per response, each refusal would double the requests.
     retry_at: Option<Instant>,
+    /// It has been reported that a marker waits for a leader.
+    has_reported_wait: bool,
 }
 
 /// One transactional id.
@@ -182,11 +185,15 @@ impl TxnCoordinatorShard {
             };
             let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
             for partition in std::mem::take(&mut markers.unsent) {
-                let topic = context.env.image.topic_ids.get(&*partition.0).copied();
-                let found = topic.and_then(|topic| context.env.image.partition(PartitionId::new(topic, partition.1)));
-                match found.map(|found| found.leader) {
+                let Some(topic) = context.env.image.topic_ids.get(&*partition.0) else { continue };
+                let partition_id = PartitionId::new(*topic, partition.1);
+                match context.env.image.partition(partition_id).map(|found| found.leader) {
                     None => {}
                     Some(None) => {
+                        if !std::mem::replace(&mut markers.has_reported_wait, true) {
+                            let difference = FailoverDifference::MarkerAwaitsLeader;
+                            cx.emit(EventKind::KafkaDiffers { partition: partition_id, difference });
+                        }
                         markers.unsent.insert(partition);
                     }
                     Some(Some(leader)) => {
@@ -336,7 +343,7 @@ impl TxnCoordinatorShard {
         let mut builder = BatchBuilder::new();
         builder.push(cx.wall.0, Some(&record.encode_key()), record.encode_value().as_deref(), &[]);
         let appended = match builder.build() {
-            Ok(batch) => self.partition.append(cx, context, vec![batch]),
+            Ok(batch) => self.partition.append(cx, context, vec![batch], BelowMinIsr::Refuse),
             Err(_) => Err(ErrorCode::UnknownServerError),
         };
         match appended {

@@ -9,7 +9,7 @@
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
 use crate::log::producer_state::{EndTxnMarker, PartlyAppliedTxnMarker, ProducerStateError};
-use crate::observe::EventKind;
+use crate::observe::{EventKind, FailoverDifference};
 use kafkarium_base::config::{TimestampType, TopicConfig};
 use kafkarium_base::mutant::Mutant;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -101,6 +101,12 @@ impl PartitionLog {
             && !trusts_client
             && let Some(original) = self.producers.find_duplicate(&batches[0].header)
         {
+            // Kafka's snapshots of producers have only the last batch of each.
+            if self.producers.has_batch_in(batches[0].header.producer_id, original.last_offset + 1..self.recovered_end)
+            {
+                let difference = FailoverDifference::OlderBatchRecognized;
+                cx.emit(EventKind::KafkaDiffers { partition: self.partition, difference });
+            }
             return Ok(LogAppendInfo {
                 first_offset: original.first_offset(),
                 last_offset: original.last_offset,

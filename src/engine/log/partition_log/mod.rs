@@ -54,6 +54,8 @@ pub struct PartitionLog {
     pub(super) start_offset: i64,
     pub(super) end_offset: i64,
     pub(super) persisted_end: i64,
+    /// The end offset when the log was read from the disk; 0 for a new log.
+    pub(super) recovered_end: i64,
     /// Writes that are not persisted yet, oldest first.
     pub(super) pending_writes: VecDeque<PendingWrite>,
     /// Every write is synced, whatever the durability mode: only in the metadata log.
@@ -85,6 +87,7 @@ impl PartitionLog {
             start_offset: offset,
             end_offset: offset,
             persisted_end: offset,
+            recovered_end: 0,
             pending_writes: VecDeque::new(),
             syncs_writes: id == LogId::METADATA,
             epochs: LeaderEpochCache::default(),
@@ -218,6 +221,7 @@ impl PartitionLog {
 
         self.end_offset = end_offset;
         self.persisted_end = self.persisted_end.min(end_offset);
+        self.recovered_end = self.recovered_end.min(end_offset);
         for write in &mut self.pending_writes {
             write.end_offset = write.end_offset.min(end_offset);
         }

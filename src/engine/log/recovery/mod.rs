@@ -90,6 +90,7 @@ impl PartitionLog {
         log.read_and_apply_markers(read, unresolved)?;
         log.end_offset = info.end_offset;
         log.persisted_end = info.end_offset;
+        log.recovered_end = info.end_offset;
         log.recover_cleaner_checkpoint(read.meta_value(&log.cleaner_checkpoint_key()));
         log.has_dirty_epochs = stored_epochs.unwrap_or_default() != log.epochs;
 
