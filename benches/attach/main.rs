@@ -147,9 +147,9 @@ fn has_groups(view: &ClusterView) -> bool {
     let Some(groups) = &view.groups else { return false };
     let detail = groups.detail.iter().flat_map(|group| &group.partitions);
     !groups.rows.is_empty()
-        && groups.rows.iter().all(|row| row.members.is_some())
+        && groups.rows.iter().all(|row| row.members.current().is_some())
         && detail.clone().next().is_some()
-        && detail.clone().all(|partition| partition.lag().is_some())
+        && detail.clone().all(|partition| partition.lag().current().is_some())
 }
 
 fn has_topics(view: &ClusterView) -> bool {

@@ -88,7 +88,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         "link delay",
         "Replication takes longer, and so does every produce request with acks=all. A follower that lags for longer than replica.lag.time.max.ms \
          leaves the in-sync replicas. For clients, each request and each response is delayed.",
-        &["link delay 1 2 200ms", "link delay 1 2 50ms --jitter 30ms", "link delay 1 clients 100ms"],
+        &["link delay 1 2 100ms", "link delay 1 2 50ms --jitter 30ms", "link delay 1 clients 100ms"],
         &["link heal", "link throttle"],
     ),
     define_help(

@@ -284,8 +284,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     /// The arguments whose number is no quantity, and those with a range of their own.
-    const WITHOUT_LIMIT: [&str; 22] = [
+    const WITHOUT_LIMIT: [&str; 23] = [
         // Ids, offsets and seeds.
+        "broker describe BROKER",
         "chaos --seed",
         "consume --from",
         "consume --partition",

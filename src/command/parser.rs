@@ -175,6 +175,8 @@ fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> 
         .flatten()
         .min()
     };
-    let nearest = names.iter().filter_map(|name| Some((distance(name)?, name))).min_by_key(|(distance, _)| *distance);
+    // Of the nouns that have a verb, `topic` is the most likely.
+    let candidates = names.iter().filter_map(|name| Some((distance(name)?, name)));
+    let nearest = candidates.min_by_key(|(distance, name)| (*distance, !name.starts_with("topic ")));
     nearest.map_or_else(String::new, |(_, name)| name.clone())
 }

@@ -12,6 +12,7 @@ use crate::controller::{
     BrokerToControllerRequest, Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse,
 };
 use crate::io::{Ctx, RequestToken};
+use crate::observe::EventKind;
 use crate::quorum::Quorum;
 use kafkarium_base::config::ClusterConfig;
 use kafkarium_base::mutant::Mutant;
@@ -149,6 +150,11 @@ impl ActiveControllerDriver {
         decision: ControllerDecision,
         origin: Option<ControllerRequestOrigin>,
     ) {
+        if !decision.events.is_empty() && !decision.records.is_empty() {
+            let end_offset = quorum.log_end().saturating_add_unsigned(decision.records.len() as u64);
+            let event_count = decision.events.len();
+            cx.emit(EventKind::DecisionAppended { epoch: quorum.epoch(), end_offset, event_count });
+        }
         for event in decision.events {
             cx.emit(event);
         }

@@ -13,6 +13,7 @@ pub mod access;
 mod active_controller;
 pub mod api;
 pub mod broker;
+pub mod committed_events;
 pub mod config;
 pub mod controller;
 mod controller_routing;

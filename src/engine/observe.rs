@@ -142,8 +142,11 @@ pub enum EventKind {
     QuorumRole { from: QuorumRole, to: QuorumRole, epoch: i32, leader: Option<BrokerId>, reason: &'static str },
     /// The broker voted for a candidate.
     Voted { epoch: i32, candidate: BrokerId },
-    /// From the leader: metadata is committed up to this offset.
-    MetadataCommitted { offset: i64 },
+    /// From the leader: metadata is committed up to this offset (progress). `epochs` are the newest ones of its log, each with its
+    /// first offset.
+    MetadataCommitted { offset: i64, epochs: Vec<(i32, i64)> },
+    /// From the controller: its next `event_count` events hold once its records up to `end_offset` are committed (progress).
+    DecisionAppended { epoch: i32, end_offset: i64, event_count: usize },
     /// A metadata snapshot was written.
     SnapshotWritten { end_offset: i64 },
     /// A metadata snapshot was loaded.
@@ -265,6 +268,7 @@ impl EventKind {
             EventKind::Appended { .. }
                 | EventKind::HighWatermark { .. }
                 | EventKind::MetadataCommitted { .. }
+                | EventKind::DecisionAppended { .. }
                 | EventKind::Transaction(TransactionEvent::Ending { .. } | TransactionEvent::Ended { .. })
         )
     }

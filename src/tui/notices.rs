@@ -80,7 +80,7 @@ fn draw_filter(pen: &mut Pen<'_>, model: &Model, input: &Input, row: Rect) {
     pen.draw_text(x, row.y, row.right() - x, &format!("{}  ! inverts", found.unwrap_or_default()), dim);
 }
 
-/// `press K to kill 3  ▲ Leaves 1 of 3 voters: no controller until one returns.  u undoes it`
+/// `press K to kill 3  ▲ Leaves 1 of 3 voters: no controller.  u undoes it`
 fn draw_preview(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, row: Rect) {
     let theme = pen.theme;
     let (severity, effect) = match &pending.forecast.effect {

@@ -11,7 +11,7 @@ pub(crate) use kafkarium_base::format::{
 };
 use kafkarium_base::format::{format_with_scaled_unit, inflect};
 use kafkarium_view::format_time_range;
-use kafkarium_view::{ClusterView, RecordAge, TimelineEvent};
+use kafkarium_view::{ClusterView, Measured, TimelineEvent};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -29,11 +29,6 @@ pub fn format_count(value: u64) -> String {
 /// A lag in a narrow column: `412`, `3.1k`.
 pub(crate) fn format_lag(value: u64) -> String {
     if value < 1_000 { value.to_string() } else { format_with_scaled_unit(value, ["k", "M", "G", "T"]) }
-}
-
-/// A formatted number, with `≥` before it if it is only a lower bound.
-pub(crate) fn mark_lower_bound(number: String, is_lower_bound: bool) -> String {
-    if is_lower_bound { format!("≥ {number}") } else { number }
 }
 
 /// A size with two or three digits: `48 MiB`, `1.5 GiB`.
@@ -69,21 +64,22 @@ pub(crate) fn format_duration_with_days(ms: u64) -> String {
     }
 }
 
-/// The age of a group's lag: `< 4 s`, `12 s`, `≥ 3 m`.
-pub(crate) fn format_record_age(age: RecordAge) -> String {
+/// The age of a group's lag: `≤ 4 s`, `12 s`, `≥ 3 m`.
+pub(crate) fn format_record_age(age_ms: Measured) -> String {
     // Members commit every five seconds, so a short age only shows where they are in that cycle.
     const COMMIT_CYCLE_MS: u64 = 6_000;
-    let seconds = |ms: u64| if ms < 60_000 { format!("{} s", ms / 1_000) } else { format_duration(ms) };
-    match age {
-        RecordAge::AtLeast(..1_000) => UNKNOWN.to_owned(),
-        RecordAge::AtLeast(ms @ ..60_000) => format!("≥ {}", seconds(ms)),
+
+    let in_seconds = match age_ms {
+        Measured::Current(ms @ ..COMMIT_CYCLE_MS) => Measured::AtMost((ms + 1).next_multiple_of(2_000) / 1_000),
+        _ => age_ms.map(|ms| ms / 1_000),
+    };
+    in_seconds.format(|seconds| match (seconds, age_ms) {
+        (..60, _) => format!("{seconds} s"),
         // A bound needs no second unit, and the column has no room for one.
-        RecordAge::AtLeast(ms @ ..3_600_000) => format!("≥ {} m", ms / 60_000),
-        RecordAge::AtLeast(ms) => format!("≥ {} h", ms / 3_600_000),
-        RecordAge::Measured(ms @ ..COMMIT_CYCLE_MS) => format!("< {}", seconds((ms + 1).next_multiple_of(2_000))),
-        RecordAge::Measured(ms) => seconds(ms),
-        RecordAge::AtMost(ms) => format!("< {}", seconds(ms)),
-    }
+        (..3_600, Measured::AtLeast(_)) => format!("{} m", seconds / 60),
+        (_, Measured::AtLeast(_)) => format!("{} h", seconds / 3_600),
+        _ => format_duration(seconds * 1_000),
+    })
 }
 
 /// A round span, for windows and ticks: `10 s`, `60 s`, `2.5 s`, `5 min`.

@@ -7,8 +7,8 @@
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
 use super::{
-    ClusterView, LessonReaderAction, SaveRecordsRequest, SqlQueryState, TailId, TailUpdate, TopicTailRequest,
-    ViewRequest,
+    ClusterView, LessonReaderAction, PredictedCommandEffect, SaveRecordsRequest, SqlQueryState, TailId, TailUpdate,
+    TopicTailRequest, ViewRequest,
 };
 use crate::command_history::ClusterCommandHistory;
 use kafkarium_client::sasl::NewScramCredential;
@@ -162,28 +162,6 @@ pub struct DeleteCommandPreview {
     pub to: String,
     /// The same command with Kafka's own tools; empty if they have none.
     pub same_as: String,
-}
-
-/// The effect of a command.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PredictedCommandEffect {
-    /// How severe it is.
-    pub severity: CommandEffectSeverity,
-    /// One or two sentences.
-    pub text: String,
-}
-
-/// How severe an effect is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum CommandEffectSeverity {
-    /// Nothing gets worse.
-    Harmless,
-    /// Something waits, or a partition has one replica fewer.
-    Notice,
-    /// Something stops working or is lost.
-    Severe,
-    /// It cannot run now; the text says why.
-    Refused,
 }
 
 /// A topic, in short.

@@ -34,7 +34,7 @@ impl ClusterView {
     /// Removes faults and diagnoses. `explain` is the subject of the requested explanation.
     pub fn conceal_causes(&mut self, explain: Option<&ExplanationSubject>) {
         self.faults = Vec::new();
-        self.link_faults = None;
+        self.link = None;
         self.brokers.iter_mut().chain(&mut self.controllers).for_each(|card| card.faults.clear());
         self.own_clients = Vec::new();
         self.health.failover = None;

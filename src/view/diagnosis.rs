@@ -5,7 +5,7 @@
 //! Not here: how a cause is found (`observation/diagnosis`).
 
 use super::{BrokerId, PartitionName};
-use crate::RecordAge;
+use crate::Measured;
 use serde::{Deserialize, Serialize, Serializer};
 use std::fmt;
 use std::sync::Arc;
@@ -260,23 +260,38 @@ impl fmt::Display for FaultSuspect {
 }
 
 /// A group that falls behind, and why.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupLagDiagnosis {
     pub group: Arc<str>,
-    /// In records.
-    pub lag: u64,
-    /// The lag is from offsets that cannot be read now, because a coordinator or a leader is missing.
-    pub is_last_known: bool,
-    /// The age of the oldest record that it has not committed; `None` if it is not known yet.
-    pub behind_ms: Option<u64>,
-    /// That record was already there when the observation began, so it may be much older.
-    pub is_age_lower_bound: bool,
-    #[serde(flatten)]
+    /// In records. It is old if the offsets cannot be read now, because a coordinator or a leader is missing.
+    pub lag: Measured,
+    /// The age of the oldest record that it has not committed, in milliseconds.
+    pub age_ms: Measured,
     pub diagnosis: ClusterProblemDiagnosis,
 }
 
-impl GroupLagDiagnosis {
-    pub fn age(&self) -> Option<RecordAge> {
-        self.behind_ms.map(if self.is_age_lower_bound { RecordAge::AtLeast } else { RecordAge::Measured })
+/// The fields of a [`GroupLagDiagnosis`] in JSON.
+#[derive(Serialize)]
+struct GroupLagJson<'a> {
+    group: &'a str,
+    lag: u64,
+    is_last_known: bool,
+    behind_ms: Option<u64>,
+    is_age_lower_bound: bool,
+    #[serde(flatten)]
+    diagnosis: &'a ClusterProblemDiagnosis,
+}
+
+impl Serialize for GroupLagDiagnosis {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let json = GroupLagJson {
+            group: &self.group,
+            lag: self.lag.value().unwrap_or(0),
+            is_last_known: self.lag.current().is_none(),
+            behind_ms: self.age_ms.value(),
+            is_age_lower_bound: matches!(self.age_ms, Measured::AtLeast(_)),
+            diagnosis: &self.diagnosis,
+        };
+        json.serialize(serializer)
     }
 }

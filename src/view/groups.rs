@@ -5,12 +5,10 @@
 //!
 //! Not here: the display.
 
-use super::{BrokerId, DiagnosisCause, PartitionName};
-use kafkarium_base::format::format_duration;
+use super::{BrokerId, DiagnosisCause, Measured, PartitionName};
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, ShareRecordRange, lag};
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::sync::Arc;
 
 /// The index of each group in an order.
@@ -91,16 +89,10 @@ pub struct GroupRow {
     pub name: Arc<str>,
     /// What it is doing.
     pub state: GroupState,
-    /// How many members it has, if that is known.
-    pub members: Option<usize>,
-    /// Records up to the high watermark that it has not read; `None` while no committed offset is known.
-    pub lag: Option<u64>,
-    /// A partition lacks a leader or a share coordinator, so `lag` does not have all of its records.
-    pub is_lag_lower_bound: bool,
-    /// Its last known lag, if that is too old for `lag`.
-    pub stale_lag: Option<StaleLag>,
-    /// A request for its lag has no response yet.
-    pub is_lag_awaited: bool,
+    /// How many members it has. Without that number, its state is the last known one.
+    pub members: Measured,
+    /// Records up to the high watermark that it has not read; unknown without a committed offset.
+    pub lag: Measured,
     /// One of its members commits nothing although records wait.
     pub is_stuck: bool,
     /// The lag of the last minute, the newest last.
@@ -121,13 +113,24 @@ pub struct GroupSummary {
     pub row: GroupRow,
     /// The topics that it reads, by name.
     pub topics: Vec<Arc<str>>,
-    /// The age of the oldest record that it has not committed.
-    pub age: Option<RecordAge>,
+    /// The age of the oldest record that it has not committed, in milliseconds. A current one can be two seconds too low.
+    pub age_ms: Measured,
     pub trend: GroupLagTrend,
     /// The records that wait for a commit in the topics that it still reads.
     pub waiting_records: Option<u64>,
     /// Why its lag grows, if that is certain.
     pub cause: Option<DiagnosisCause>,
+}
+
+impl GroupSummary {
+    /// The lag without the topics that the group has left, and with the records that wait for a first commit.
+    pub fn waiting(&self) -> Measured {
+        match (self.row.lag, self.waiting_records) {
+            (Measured::Unknown, waiting) => waiting.into(),
+            (lag @ (Measured::Current(_) | Measured::AtLeast(_)), Some(waiting)) => lag.map(|_| waiting),
+            (lag, _) => lag,
+        }
+    }
 }
 
 /// How the lag of a group develops, the worst first.
@@ -153,14 +156,6 @@ pub enum GroupLagTrend {
     Unknown,
     /// It has no consumer and nothing to read, or has had no consumer for long.
     Idle,
-}
-
-/// A lag of a group in an attached cluster that was measured too long ago to describe the present.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StaleLag {
-    pub records: u64,
-    /// The time since the measurement.
-    pub age_ms: u64,
 }
 
 /// A group that makes no progress although all its members are there.
@@ -333,62 +328,18 @@ pub struct GroupPartitionView {
     pub name: PartitionName,
     /// The committed offset.
     pub committed: Option<i64>,
-    /// The high watermark.
-    pub end: Option<i64>,
-    /// No leader reports the high watermark, so `end` is the last known one.
-    pub is_end_last_known: bool,
+    /// The high watermark. While no leader reports it, the last known one is a lower bound.
+    pub end: Measured,
     /// The member that reads it, by its index in [`GroupDetail::members`].
     pub owner: Option<usize>,
     /// The follower that this member reads it from, if it does not read from the leader (KIP-392).
     pub follower: Option<BrokerId>,
-    /// The age of the record at the committed offset; 0 if there is none.
-    pub age: Option<RecordAge>,
+    /// The age of the record at the committed offset, in milliseconds; 0 if there is none.
+    pub age_ms: Measured,
     /// How long the committed offset has not moved although records wait, in milliseconds.
     pub stalled_ms: u64,
     /// The lag of the last minute, the newest last.
     pub lag_history: Vec<u64>,
-}
-
-/// For how long a record has been readable, in milliseconds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RecordAge {
-    /// Its arrival was observed. Offsets are sampled, so it can be up to two seconds older, and an old one by some percent.
-    Measured(u64),
-    /// It was already there when the observation began.
-    AtLeast(u64),
-    /// The group has fetched all older records, and only its commit is outstanding.
-    AtMost(u64),
-}
-
-/// For sentences, in whole seconds: `12 s`, `at least 1 m 5 s`.
-impl fmt::Display for RecordAge {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let bound = match self {
-            RecordAge::Measured(_) => "",
-            RecordAge::AtLeast(_) => "at least ",
-            RecordAge::AtMost(_) => "at most ",
-        };
-        write!(f, "{bound}{}", format_duration(self.ms() / 1_000 * 1_000))
-    }
-}
-
-impl RecordAge {
-    /// The age or its bound.
-    pub fn ms(self) -> u64 {
-        match self {
-            RecordAge::Measured(ms) | RecordAge::AtLeast(ms) | RecordAge::AtMost(ms) => ms,
-        }
-    }
-
-    /// The age of the older of two records. It is only a lower bound if one of the two is.
-    pub fn older(self, other: RecordAge) -> RecordAge {
-        let ms = self.ms().max(other.ms());
-        match (self, other) {
-            (RecordAge::AtLeast(_), _) | (_, RecordAge::AtLeast(_)) => RecordAge::AtLeast(ms),
-            (RecordAge::Measured(_), RecordAge::Measured(_)) => RecordAge::Measured(ms),
-            _ => RecordAge::AtMost(ms),
-        }
-    }
 }
 
 /// Members commit every five seconds by default (`auto.commit.interval.ms`). A member that commits nothing for longer than this, in milliseconds,
@@ -427,15 +378,16 @@ impl GroupDetail {
             partition: worst.name.clone(),
             partitions: stalled.len(),
             stalled_ms: worst.stalled_ms,
-            behind: stalled.iter().filter_map(|one| one.lag()).sum(),
+            behind: stalled.iter().filter_map(|one| one.lag().value()).sum(),
         })
     }
 }
 
 impl GroupPartitionView {
     /// The lag in records.
-    pub fn lag(&self) -> Option<u64> {
-        Some(lag(self.committed?, self.end?))
+    pub fn lag(&self) -> Measured {
+        let Some(committed) = self.committed else { return Measured::Unknown };
+        self.end.map(|end| lag(committed, end.cast_signed()))
     }
 }
 

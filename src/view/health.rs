@@ -3,8 +3,8 @@
 //! Not here: their ranking and their remedies (`assessment`).
 
 use crate::{
-    BrokerId, BrokerState, ClientError, ClusterProblemDiagnosis, GroupLagDiagnosis, OpenTransaction, PartitionCount,
-    PartitionName, PartitionSeverity, QuorumOutage, StuckGroup,
+    BrokerId, BrokerState, ClientError, ClusterProblemDiagnosis, GroupLagDiagnosis, Measured, OpenTransaction,
+    PartitionCount, PartitionName, PartitionSeverity, QuorumOutage, StuckGroup,
 };
 use std::sync::Arc;
 
@@ -23,6 +23,7 @@ pub struct HealthSummary {
     pub no_controller_since_ms: Option<u64>,
     /// Why the quorum cannot decide, and which voters may be elected.
     pub election: Option<QuorumOutage>,
+    pub commit_stall: Option<CommitStall>,
     /// The group that has made no progress for longest.
     pub stuck: Option<StuckGroup>,
     /// Records that were lost according to the ledger, with the rule that lost them.
@@ -54,6 +55,14 @@ pub struct HealthSummary {
     pub lacks_serving_broker: bool,
     /// There are no topics yet.
     pub no_topics: bool,
+}
+
+/// An active controller whose records do not reach a majority of the voters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CommitStall {
+    pub controller: BrokerId,
+    /// Since when its high watermark has stayed below its log end.
+    pub since_ms: u64,
 }
 
 /// The loss of a broker, and its effects.
@@ -140,7 +149,8 @@ pub struct DiskRecordLossView {
 /// Records that are known to be lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostRecords {
-    pub count: u64,
+    /// It is a lower bound while former leaders have more records that they will truncate.
+    pub count: Measured,
     /// The first partition concerned.
     pub name: PartitionName,
     /// First lost offset.

@@ -23,6 +23,7 @@ mod conceal;
 mod diagnosis;
 pub mod event_buffer;
 mod faults;
+mod forecast;
 mod groups;
 mod health;
 pub mod incident_model;
@@ -30,6 +31,7 @@ pub mod inventory;
 pub mod ledger;
 mod lesson;
 pub mod lesson_model;
+mod measured;
 mod messages;
 mod own_clients;
 mod partition_detail;
@@ -55,26 +57,26 @@ pub use client_errors::{
 };
 pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, format_time_range};
 pub use diagnosis::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
-pub use faults::{
-    CommandForecast, CommandForecastItem, FaultsScreenDataRequest, FaultsScreenDataResponse, LinkReplicationStats,
-    LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
+pub use faults::{LinkTraffic, NetworkLinkView};
+pub use forecast::{
+    CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome, format_partition_names, partitions_with_verb,
 };
 pub use groups::{
     FIRST_COMMIT_TIMEOUT_MS, GroupDetail, GroupLagTrend, GroupMember, GroupPartitionView, GroupRanks, GroupRebalance,
     GroupRow, GroupState, GroupSummaries, GroupSummary, GroupsScreenData, GroupsViewParameters, OpenTransaction,
-    RebalanceOutcome, RecordAge, STUCK_AFTER_MS, SharePartitionView, StaleLag, StuckGroup, TransactionRow,
-    shorten_member_ids,
+    RebalanceOutcome, STUCK_AFTER_MS, SharePartitionView, StuckGroup, TransactionRow, shorten_member_ids,
 };
 pub use health::{
-    BrokerCatchUpView, CommitBeyondLogEnd, DiskRecordLossView, FailoverSteps, GroupsWithoutCoordinator, HealthSummary,
-    LONG_TRANSACTION_MS, LeaderCandidates, LongTransaction, LostRecords, OutageSummary, StaleLeader, ThrottledClient,
-    UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
+    BrokerCatchUpView, CommitBeyondLogEnd, CommitStall, DiskRecordLossView, FailoverSteps, GroupsWithoutCoordinator,
+    HealthSummary, LONG_TRANSACTION_MS, LeaderCandidates, LongTransaction, LostRecords, OutageSummary, StaleLeader,
+    ThrottledClient, UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 pub use kafkarium_client::sasl::NewScramCredential;
 pub use kafkarium_command::time::LocalTimeZone;
 pub use kafkarium_faults::{ActiveFault, FaultGlyphKind, FaultId, FaultKind};
 pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{IncidentPhase, LessonPage, LessonReaderAction, LessonState, LessonView};
+pub use measured::Measured;
 pub use messages::{
     CAPTURED_MESSAGES_MAX, CapturedMessageEndpoint, NetworkMessageDetail, NetworkMessageField, NetworkMessageRow,
     NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView, short_client_id,
@@ -108,7 +110,7 @@ pub use tail::{
 pub use topic_tree::{BrokerReplicaCounts, InternalTopicCounts, PartitionCount, TopicRowSummary, topics_to_expand};
 pub use topics::{
     AllTopicsTotals, PartitionCommittedOffsetsView, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
-    TopicConfigSourceView, TopicDetail, TopicLag, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
+    TopicConfigSourceView, TopicDetail, TopicListView, TopicRow, TopicSort, TopicsViewRequest,
 };
 pub use wall_clock::WallClockHistory;
 
@@ -170,8 +172,8 @@ pub struct ViewRequest {
     pub partition_detail: Option<PartitionDetailRequest>,
     /// Include the data of the scene for this partition.
     pub scene: Option<PartitionName>,
-    /// Include the details of a link, and the effects of a command.
-    pub faults: Option<FaultsScreenDataRequest>,
+    /// Include the details of a link, by its sender and receiver.
+    pub link: Option<(BrokerId, BrokerId)>,
     /// The zone in which times are shown.
     pub time_zone: LocalTimeZone,
 }
@@ -203,7 +205,7 @@ impl Default for ViewRequest {
             partition: None,
             partition_detail: None,
             scene: None,
-            faults: None,
+            link: None,
             time_zone: LocalTimeZone::UTC,
         }
     }
@@ -286,8 +288,8 @@ pub struct ClusterView {
     pub partition_detail: Option<Box<PartitionDetailView>>,
     /// The data of the scene, if it was requested and the partition exists.
     pub scene: Option<SceneTopicView>,
-    /// The link and the forecast requested in [`ViewRequest::faults`].
-    pub link_faults: Option<Box<FaultsScreenDataResponse>>,
+    /// The link requested in [`ViewRequest::link`].
+    pub link: Option<Box<NetworkLinkView>>,
 }
 
 /// What a host is and what it can do. The console does not offer anything else.

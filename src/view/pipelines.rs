@@ -5,8 +5,8 @@
 //!
 //! Not here: how applications are found (`pipelines`), and the display.
 
+use super::Measured;
 use super::PartitionSeverity;
-use super::groups::StaleLag;
 use kafkarium_base::format::format_duration;
 use kafkarium_command::predicate::PipelinePredicateDirection;
 use kafkarium_protocol::telemetry::ClientMetrics;
@@ -142,10 +142,9 @@ pub struct PipelineEdge {
     /// Bytes a second, as they are on the wire.
     pub bytes_per_s: Option<u64>,
     /// The lag of the group's committed offsets, in records.
-    pub waits: Option<u64>,
-    /// The last known lag, if it is too old for `waits`.
-    #[serde(skip)]
-    pub stale_lag: Option<StaleLag>,
+    #[serde(serialize_with = "serialize_if_current")]
+    #[schema(value_type = Option<u64>)]
+    pub waits: Measured,
     /// The age of the records when they pass, in milliseconds. For reads: since they were written, until a group that lags commits them.
     /// For writes of an application that also reads: since the records that they were made from were written.
     pub age_ms: Option<u64>,
@@ -233,4 +232,9 @@ impl PipelineGraph {
         let is_match = |one: &&PipelineApplication| one.edges(access).iter().any(|edge| *edge.topic == *topic);
         self.applications.iter().filter(is_match).map(|one| one.name.to_string()).collect()
     }
+}
+
+/// JSON has `null` for an old lag.
+fn serialize_if_current<S: serde::Serializer>(lag: &Measured, serializer: S) -> Result<S::Ok, S::Error> {
+    lag.current().serialize(serializer)
 }

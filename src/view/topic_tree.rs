@@ -2,6 +2,7 @@
 
 use super::{BrokerId, ClusterView, PartitionHealthCounts, PartitionSeverity};
 use crate::InSyncCount;
+use crate::PartitionName;
 use kafkarium_base::format::format_counted_noun;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -74,6 +75,14 @@ pub struct PartitionCount {
 }
 
 impl PartitionCount {
+    pub fn of<'a>(names: impl IntoIterator<Item = &'a PartitionName>) -> PartitionCount {
+        let mut count = PartitionCount::default();
+        for name in names {
+            *(if name.is_internal() { &mut count.internal } else { &mut count.user }) += 1;
+        }
+        count
+    }
+
     pub fn is_zero(self) -> bool {
         self == PartitionCount::default()
     }

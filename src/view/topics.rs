@@ -5,7 +5,7 @@
 //!
 //! Not here: the display, and the valid values of settings (`base::config_table`).
 
-use super::{BrokerId, PartitionRow, PartitionSeverity};
+use super::{BrokerId, Measured, PartitionRow, PartitionSeverity};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -99,22 +99,14 @@ pub struct TopicRow {
     pub bytes: Option<u64>,
     /// The offsets between the starts of its logs and their high watermarks, if all are known. Markers and compacted records count.
     pub records: Option<u64>,
-    /// The lag of the group that is furthest behind; `None` if no group is known to read it.
-    pub lag: Option<TopicLag>,
+    /// The lag of the group that is furthest behind; unknown if no group is known to read it.
+    pub lag: Measured,
     /// `cleanup.policy`.
     pub cleanup: String,
     /// How many settings are set on the topic itself.
     pub changed: u32,
     /// Whether the cluster returns its settings: if not, `min_isr`, `cleanup` and `changed` mean nothing.
     pub has_settings: bool,
-}
-
-/// The lag of a group in all partitions of a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct TopicLag {
-    pub records: u64,
-    /// The group's offsets were reported too long ago to describe the present.
-    pub is_stale: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

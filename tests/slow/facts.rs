@@ -200,7 +200,7 @@ impl ClusterUnderTest {
         let billing = view.groups.iter().flat_map(|groups| &groups.rows).find(|row| &*row.name == "billing");
         reported
             .extend(billing.map(|row| ("coordinator".to_owned(), presence(row.state != GroupState::NoCoordinator))));
-        reported.extend(billing.and_then(|row| row.lag).map(|lag| ("lag".to_owned(), lag.to_string())));
+        reported.extend(billing.and_then(|row| row.lag.current()).map(|lag| ("lag".to_owned(), lag.to_string())));
         reported
     }
 

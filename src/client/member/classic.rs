@@ -322,11 +322,11 @@ impl GroupMember {
         if !revoked.is_empty() {
             self.owned.extend(revoked.iter().cloned());
             self.revoke(revoked);
-            self.classic.rejoin_reason = "others are to have what was given up";
+            self.classic.rejoin_reason = "it has revoked partitions for other members";
             self.classic.phase =
                 ClientClassicRebalancePhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
         } else if std::mem::take(&mut self.classic.must_assign) {
-            self.classic.rejoin_reason = "the leader came back and does not know what was given up before";
+            self.classic.rejoin_reason = "the leader has rejoined and has to assign again";
             self.classic.phase =
                 ClientClassicRebalancePhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
         }

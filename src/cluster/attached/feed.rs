@@ -39,8 +39,8 @@ pub(super) struct PolledClusterEventEmitter {
     metadata_ms: Option<u64>,
     /// Up to when that metadata is known to be complete: a broker also answers while it is cut off from the controller.
     complete_until_ms: Option<u64>,
-    /// When the reported controller was last seen.
-    controller_seen_ms: Option<u64>,
+    /// The successor of the reported controller is elected after this time, in milliseconds.
+    controller_confirmed_ms: Option<u64>,
     /// The reported state of each broker.
     states: BTreeMap<BrokerId, BrokerState>,
     /// When each broker that answers was reported as running.
@@ -458,7 +458,8 @@ impl PolledClusterEventEmitter {
         let Some(leader) = quorum.leader else { return };
         let epoch = quorum.epoch;
         let before = self.controller.replace((leader, epoch));
-        let seen_ms = std::mem::replace(&mut self.controller_seen_ms, remote.controller_asked_ms);
+        let seen_ms = self.controller_confirmed_ms;
+        self.controller_confirmed_ms = seen_ms.max(quorum.confirmed_ms);
         if before.is_some_and(|before| before != (leader, epoch)) {
             observer.set_earliest_event_time(seen_ms.filter(|seen_ms| *seen_ms < now_ms));
             let from = QuorumRole::Follower;

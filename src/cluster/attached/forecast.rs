@@ -14,14 +14,11 @@ impl AttachedCluster {
     /// What a command would do now, or why it is refused.
     pub(super) fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
         if let Some(reason) = self.command_rejection_reason(command) {
-            return Some(PredictedCommandEffect {
-                severity: CommandEffectSeverity::Refused,
-                text: format!("{reason}."),
-            });
+            return Some(PredictedCommandEffect::new(CommandEffectSeverity::Refused, format!("{reason}.")));
         }
         let observed = self.inner.lock_state();
         match observed.unknown_data_warning(command) {
-            Some((severity, text)) => Some(PredictedCommandEffect { severity, text }),
+            Some((severity, text)) => Some(PredictedCommandEffect::new(severity, text)),
             None => observed.observer.predict_effect(command),
         }
     }

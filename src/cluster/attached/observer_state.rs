@@ -17,10 +17,11 @@ use kafkarium_net::address::format_host_port;
 use kafkarium_net::wall_ms;
 use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
-use kafkarium_observer::observation::{AttachedGroupLag, HostEventDescription, ObservedClusterInfo, Observer};
+use kafkarium_observer::observation::{HostEventDescription, ObservedClusterInfo, Observer};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_tasks::WorkloadTasks;
 use kafkarium_view::GroupDetail;
+use kafkarium_view::Measured;
 use kafkarium_view::{
     AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupRow, GroupState, HostCapabilities, PartitionName,
     ReplicaSyncStatus, ReplicaView, TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicListView,
@@ -285,8 +286,8 @@ impl AttachedObserverState {
         let offsets_times = remote.groups.values().flatten().filter(|(_, group)| poller.can_fetch_offsets(group.kind));
         let offsets_times = offsets_times.map(|(_, group)| group.offsets_ms);
         coverage.attached.unmeasured_groups = offsets_times.filter(Option::is_none).count();
-        coverage.attached.stale_groups =
-            coverage.groups_with_offsets.iter().filter(|name| self.observer.stale_group_lag(name).is_some()).count();
+        let lags = coverage.groups_with_offsets.iter().map(|name| self.observer.group_lag(name));
+        coverage.attached.stale_groups = lags.filter(|lag| matches!(lag, Measured::Old { .. })).count();
         coverage.unsized_topics =
             self.scope.topics.iter().filter(|name| !remote.knows_log_sizes(name)).cloned().collect();
     }
@@ -526,10 +527,12 @@ impl AttachedObserverState {
 
     /// Removes the committed offsets of a group that has come back into view. Without a coordinator they stay, beside that mark.
     fn mask_outdated_commits(&self, detail: &mut GroupDetail) {
-        if detail.state != GroupState::NoCoordinator && self.observer.stale_group_lag(&detail.name).is_some() {
+        if detail.state != GroupState::NoCoordinator
+            && matches!(self.observer.group_lag(&detail.name), Measured::Old { .. })
+        {
             for partition in &mut detail.partitions {
                 partition.committed = None;
-                partition.age = None;
+                partition.age_ms = Measured::Unknown;
             }
         }
     }
@@ -539,18 +542,24 @@ impl AttachedObserverState {
         let is_denied = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
         let is_available = !is_denied(AttachedClusterDataKind::Groups) && !is_denied(AttachedClusterDataKind::Offsets);
         for row in rows {
+            // No response is to be expected without a coordinator, or without the right to it.
+            let has_coordinator = row.state != GroupState::NoCoordinator;
+            let missing =
+                if is_present && is_available && has_coordinator { Measured::Awaited } else { Measured::Unknown };
+
             if is_present {
-                let has_offsets = self.coverage.groups_with_offsets.contains(&row.name);
-                let lag = if has_offsets { self.observer.group_lag(&row.name) } else { AttachedGroupLag::Pending };
-                row.lag = if let AttachedGroupLag::Records(records) = lag { Some(records) } else { None };
-                row.stale_lag = self.observer.stale_group_lag(&row.name);
-                if row.state != GroupState::NoCoordinator && self.coverage.outdated_groups.contains(&row.name) {
-                    row.members = None;
-                }
-                row.is_lag_awaited =
-                    lag == AttachedGroupLag::Pending && is_available && row.state != GroupState::NoCoordinator;
+                row.lag = match self.observer.group_lag(&row.name) {
+                    old @ Measured::Old { .. } => old,
+                    Measured::Awaited => missing,
+                    _ if !self.coverage.groups_with_offsets.contains(&row.name) => missing,
+                    lag => lag,
+                };
             }
-            row.members = row.members.filter(|_| self.coverage.described_groups.contains(&row.name));
+
+            let is_outdated = is_present && has_coordinator && self.coverage.outdated_groups.contains(&row.name);
+            if is_outdated || !self.coverage.described_groups.contains(&row.name) {
+                row.members = missing;
+            }
         }
     }
 

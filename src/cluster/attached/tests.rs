@@ -20,11 +20,12 @@ use kafkarium_client::{
 };
 use kafkarium_command::predicate::{ClusterMetric, ClusterPredicateValueSource};
 use kafkarium_command::timeouts::kafka_default_config;
-use kafkarium_observer::observation::{AttachedGroupLag, ObservedClusterInfo, Observer};
+use kafkarium_observer::observation::{ObservedClusterInfo, Observer};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::Measured;
 use kafkarium_view::{
     AttachedClusterDataKind, BrokerState, ClusterView, ExplanationSubject, PartitionRow, PartitionSeverity,
     TimelineEventKind, ViewRequest,
@@ -558,14 +559,13 @@ fn group_lag_is_polled_when_groups_come_into_view() {
     for window in [&names[..20], &names[150..170]] {
         harness.groups = Some(window.to_vec());
         harness.advance(4_000);
-        let lags: Vec<AttachedGroupLag> = window.iter().map(|name| harness.observer.group_lag(name)).collect();
-        assert_eq!(lags, [AttachedGroupLag::Records(70); 20]);
+        let lags: Vec<Measured> = window.iter().map(|name| harness.observer.group_lag(name)).collect();
+        assert_eq!(lags, [Measured::Current(70); 20]);
     }
     harness.advance(12_000);
-    let stale = harness.observer.stale_group_lag(&names[0]).expect("it has left the view");
-    assert!(stale.records == 70 && (12_000..20_000).contains(&stale.age_ms), "{stale:?}");
-    assert_eq!(harness.observer.stale_group_lag(&names[100]), None, "what was never measured has no age");
-    assert_eq!(harness.observer.group_lag(&names[100]), AttachedGroupLag::Pending, "it was not polled");
+    let stale = harness.observer.group_lag(&names[0]);
+    assert!(matches!(stale, Measured::Old { value: 70, age_ms: Some(12_000..20_000) }), "{stale:?}");
+    assert_eq!(harness.observer.group_lag(&names[100]), Measured::Awaited, "it was not polled");
     // Its committed offset is known, and the log end offset is not: no lag is invented.
     let last = &names[199];
     let now_ms = harness.now_ms;
@@ -577,7 +577,7 @@ fn group_lag_is_polled_when_groups_come_into_view() {
     let Response::OffsetFetch(response) = harness.cluster.committed(&requested) else { unreachable!("it answers so") };
     harness.poller.remote.on_offset_fetch(now_ms, coordinator, &[], &response);
     harness.feed.report_changes(&mut harness.poller, &mut harness.observer, now_ms, 1_700_000_000_000);
-    assert_eq!(harness.observer.group_lag(last), AttachedGroupLag::Pending);
+    assert!(harness.observer.group_lag(last).is_pending());
 }
 
 #[test]

@@ -37,7 +37,10 @@ pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Opt
             json!({"from": role_name(*from), "to": role_name(*to), "epoch": epoch, "leader": leader, "why": reason}),
         ),
         Voted { epoch, candidate } => ("voted", json!({"epoch": epoch, "candidate": candidate})),
-        MetadataCommitted { offset } => ("metadata_committed", json!({"offset": offset})),
+        MetadataCommitted { offset, .. } => ("metadata_committed", json!({"offset": offset})),
+        DecisionAppended { epoch, end_offset, .. } => {
+            ("decision_appended", json!({"epoch": epoch, "end_offset": end_offset}))
+        }
         SnapshotWritten { end_offset } => ("snapshot_written", json!({"end_offset": end_offset})),
         SnapshotLoaded { end_offset } => ("snapshot_loaded", json!({"end_offset": end_offset})),
         VotersChanged { voters } => ("voters_changed", json!({"voters": voters})),

@@ -355,7 +355,7 @@ mod tests {
 
     #[test]
     fn progress_is_not_written() {
-        assert_eq!(line_of(&EventKind::MetadataCommitted { offset: 3 }, &|_| None), None);
+        assert_eq!(line_of(&EventKind::MetadataCommitted { offset: 3, epochs: Vec::new() }, &|_| None), None);
     }
 
     #[test]

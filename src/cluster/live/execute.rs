@@ -314,6 +314,10 @@ impl ClusterCommandHost for LiveCluster {
         self.inner.lock_manifest().controllers().iter().any(|member| member.id == id)
     }
 
+    fn quorum_request_timeout_ms(&self) -> u64 {
+        self.inner.config.quorum_request_timeout_ms
+    }
+
     fn list_nodes(&mut self) -> Vec<BrokerListCommandRow> {
         self.inner.refresh_scoped_snapshots(&ClusterReportScope::BROKERS);
         let observer = &self.inner.host.lock_observer().observer;

@@ -6,6 +6,7 @@
 //! Not here: the format of events.
 
 use kafkarium_base::time::Instant;
+use kafkarium_engine::committed_events::CommittedEventFilter;
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_faults::{BrokerExit, FaultCategory, FaultId};
 use kafkarium_protocol::ids::BrokerId;
@@ -118,6 +119,7 @@ impl NumberedEvent for ClusterEvent {
 #[derive(Debug, Default)]
 struct LiveEventHistoryState {
     events: RecentEventBuffer<ClusterEvent, EVENTS_MAX>,
+    committed: CommittedEventFilter,
     /// Rises with every event and every change that a caller may wait for.
     version: u64,
 }
@@ -134,15 +136,24 @@ impl LiveClusterEventHistory {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds an event of a broker, unless it is progress. Returns whether it was added: then
-    /// [`LiveClusterEventHistory::notify_waiters`] has to follow, once for many.
+    /// Adds an event of a broker, unless it is progress or a decision that is not committed yet. Returns whether an event was added:
+    /// then [`LiveClusterEventHistory::notify_waiters`] has to follow, once for many.
     #[must_use]
     pub(crate) fn add_broker_event(&self, event: BrokerEvent) -> bool {
-        let is_stored = event.kind.is_state_change();
-        if is_stored {
-            self.add(event.id, event.cause, event.at, BrokerOrHostEvent::Broker(event.kind));
+        // Every write reports these, so they take no lock.
+        if matches!(event.kind, EventKind::Appended { .. } | EventKind::HighWatermark { .. }) {
+            return false;
         }
-        is_stored
+
+        let mut state = self.lock();
+        let LiveEventHistoryState { events, committed, version } = &mut *state;
+        let version_before = *version;
+        committed.accept(event, |BrokerEvent { id, cause, at, kind }| {
+            let number = events.last_number() + 1;
+            events.push(ClusterEvent { number, id, cause, at, kind: BrokerOrHostEvent::Broker(kind) });
+            *version += 1;
+        });
+        *version != version_before
     }
 
     /// Wakes callers that wait for changes.
@@ -158,15 +169,13 @@ impl LiveClusterEventHistory {
         cause: Option<CausalEventId>,
         event: HostHistoryEvent,
     ) {
-        self.add(id, cause, at, BrokerOrHostEvent::Host(event));
-        self.notify_waiters();
-    }
+        let mut state = self.lock();
+        let number = state.events.last_number() + 1;
+        state.events.push(ClusterEvent { number, id, cause, at, kind: BrokerOrHostEvent::Host(event) });
+        state.version += 1;
+        drop(state);
 
-    fn add(&self, id: CausalEventId, cause: Option<CausalEventId>, at: Instant, kind: BrokerOrHostEvent) {
-        let mut buffer = self.lock();
-        let number = buffer.events.last_number() + 1;
-        buffer.events.push(ClusterEvent { number, id, cause, at, kind });
-        buffer.version += 1;
+        self.notify_waiters();
     }
 
     /// Reports a change that is no event, but that a caller may wait for.

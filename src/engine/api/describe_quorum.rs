@@ -99,3 +99,35 @@ fn describe_metadata_partition(
         .with_current_voters(snapshot.voters.iter().map(|id| state(*id)).collect())
         .with_observers(observers.map(state).collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::test_cluster::TOPIC;
+    use crate::txn::tests::world::World;
+    use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+    use kafka_protocol::messages::{DescribeQuorumRequest, TopicName};
+    use kafkarium_protocol::codec::{Request, Response};
+    use kafkarium_protocol::messages::to_str_bytes;
+
+    #[test]
+    fn a_dead_voter_keeps_the_time_when_it_was_last_caught_up() {
+        let mut world = World::new(3);
+        let controller = (1..=3).find(|id| world.process(*id).controller_id().is_some_and(|known| known.0 == *id));
+        let controller = controller.expect("a controller");
+        let dead = controller % 3 + 1;
+        world.kill(dead);
+        world.advance(3_000);
+        assert_ne!(world.leader(TOPIC, 0), dead, "the metadata log has grown since");
+
+        let topic = TopicData::default()
+            .with_topic_name(TopicName(to_str_bytes("__cluster_metadata")))
+            .with_partitions(vec![PartitionData::default()]);
+        let request = Request::DescribeQuorum(DescribeQuorumRequest::default().with_topics(vec![topic]));
+        let Response::DescribeQuorum(response) = world.request(controller, 1, request) else { panic!("another API") };
+        let quorum = &response.topics[0].partitions[0];
+        let voter = |id: i32| quorum.current_voters.iter().find(|voter| voter.replica_id.0 == id).expect("a voter");
+        assert!(voter(dead).log_end_offset < quorum.high_watermark);
+        let behind_ms = voter(controller).last_caught_up_timestamp - voter(dead).last_caught_up_timestamp;
+        assert!((3_000..4_000).contains(&behind_ms), "{behind_ms}");
+    }
+}

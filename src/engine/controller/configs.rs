@@ -227,7 +227,7 @@ pub(super) fn resolve_min_insync_replicas(dynamic: &DynamicConfigs, cluster: &Cl
 }
 
 /// `unclean.leader.election.enable` of a topic.
-pub(crate) fn allows_unclean_election(image: &MetadataImage, cluster: &ClusterConfig, topic: &str) -> bool {
+pub fn allows_unclean_election(image: &MetadataImage, cluster: &ClusterConfig, topic: &str) -> bool {
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
     is_true(&topic_config_value(&image.configs, cluster, None, own, "unclean.leader.election.enable"))
 }

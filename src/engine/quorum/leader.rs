@@ -575,7 +575,10 @@ impl Quorum {
         }
 
         self.high_watermark = end;
-        cx.emit(EventKind::MetadataCommitted { offset: end });
+        cx.emit(EventKind::MetadataCommitted {
+            offset: end,
+            epochs: self.log.epoch_start_offsets(super::report::EPOCHS_MAX),
+        });
         self.complete_parked_fetches(cx);
     }
 

@@ -18,7 +18,7 @@ const VOTE_DECISIONS_MAX: usize = 16;
 /// How many decoded records are kept.
 const RECENT_RECORDS_MAX: usize = 32;
 /// How many of the newest leader epochs are reported.
-const EPOCHS_MAX: usize = 12;
+pub(super) const EPOCHS_MAX: usize = 12;
 
 /// The newest records: a leader's when it writes them, all others' when they are committed.
 #[derive(Debug, Clone, Default)]

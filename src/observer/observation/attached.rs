@@ -4,13 +4,13 @@
 //!
 //! Not here: the requests (`cluster/attached`).
 
-use super::clients::{AttachedGroupLag, ClientReader};
+use super::clients::ClientReader;
 use super::partitions::PartitionDetailReader;
 use super::{ObservedClusterInfo, Observer};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_view::{StaleLag, ViewRequest};
+use kafkarium_view::{Measured, ViewRequest};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -144,13 +144,8 @@ impl Observer {
         ClientReader::new(self).partitions_read_by(groups)
     }
 
-    /// The last known lag of a group, if it is too old to describe the present.
-    pub fn stale_group_lag(&self, group: &str) -> Option<StaleLag> {
-        self.coordinators.groups().stale_lag(group, self.timeline.now_ms())
-    }
-
     /// The lag of a group. It is only known if its offsets are recent, and the end of every partition is known.
-    pub fn group_lag(&self, group: &str) -> AttachedGroupLag {
+    pub fn group_lag(&self, group: &str) -> Measured {
         ClientReader::new(self).group_lag(group)
     }
 }

@@ -27,7 +27,7 @@ use kafkarium_view::assessment::{Finding, RECENT_LOSS_MS, assess};
 use kafkarium_view::ledger::AckedRecordLoss;
 use kafkarium_view::{
     BrokerCatchUpView, BrokerState, ClusterTime, ClusterView, FailoverSteps, GroupLagDiagnosis, HealthSummary,
-    LostRecords, OutageSummary, PartitionCount, PartitionName, StaleLeader, TimelineEventKind,
+    LostRecords, Measured, OutageSummary, PartitionCount, PartitionName, StaleLeader, TimelineEventKind,
 };
 use std::sync::Arc;
 
@@ -224,6 +224,7 @@ impl<'a> HealthReader<'a> {
             worst: self.partitions.worst_per_severity(self.liveness),
             no_controller_since_ms: self.controller.missing_since_ms(),
             election: self.quorum.quorum_outage(),
+            commit_stall: self.controller.commit_stall(self.is_attached),
             stuck: self.groups.longest_stuck(self.time.at_ms, &self.clients.group_lookups()),
             lost: self.lost_records(),
             disk: self.brokers.disk_losses().view(self.partitions, self.time.at_ms),
@@ -255,13 +256,26 @@ impl<'a> HealthReader<'a> {
         let loss = report.lost.as_ref()?;
         let recent_from_ms = self.time.at_ms.saturating_sub(RECENT_LOSS_MS);
         Some(LostRecords {
-            count: loss.count,
+            count: if self.diverged_records() > loss.count {
+                Measured::AtLeast(loss.count)
+            } else {
+                Measured::Current(loss.count)
+            },
             name: PartitionName::new(&loss.partition.topic, loss.partition.partition),
             first_offset: loss.first_offset,
             last_offset: loss.last_offset,
             rule: self.describe_loss_cause(loss),
             is_recent: self.events.of_kind_since(TimelineEventKind::RecordsLost, recent_from_ms).next().is_some(),
         })
+    }
+
+    /// The records of users that former leaders will truncate. A loss among them may be found only then.
+    fn diverged_records(&self) -> u64 {
+        let unhealthy = self.partitions.unhealthy().filter_map(|id| self.partitions.get(id));
+        let of_users = unhealthy.filter(|partition| !partition.name.is_internal());
+        of_users
+            .filter_map(|partition| partition.state.replicas.iter().map(|id| partition.records_to_truncate(*id)).max())
+            .sum()
     }
 
     /// The rule of Kafka that allows the loss.

@@ -8,7 +8,7 @@
 use super::Observer;
 use super::broker::ObservedBroker;
 use super::broker_resolver::BrokerResolver;
-use super::clients::{AttachedGroupLag, ClientReader};
+use super::clients::ClientReader;
 use super::forecast::Forecaster;
 use kafkarium_base::config::TopicConfig;
 use kafkarium_base::config_table;
@@ -184,7 +184,7 @@ impl ClusterPredicateValueSource for Observer {
 
         let clients = ClientReader::new(self);
         let stats = self.coordinators.groups().predicate_stats(group, &clients.group_lookups(), end)?;
-        let is_awaited = self.host.is_attached() && self.group_lag(group) == AttachedGroupLag::Pending;
+        let is_awaited = self.host.is_attached() && self.group_lag(group).is_pending();
         let stats = GroupPredicateValues { lag: stats.lag.filter(|_| !is_awaited), ..stats };
         Some(stats.with_share_stats(clients.share_group_stats(group)))
     }

@@ -4,7 +4,6 @@
 
 use super::Observer;
 use super::broker::ObservedBroker;
-use super::clients::AttachedGroupLag;
 use super::groups::ObservedGroupLookups;
 use super::partition::ObservedPartition;
 use super::snapshot_planner::is_small_cluster;
@@ -184,7 +183,7 @@ impl<'a> ReportReader<'a> {
         }
 
         // An old committed offset and a new end would give a lag that the group does not have.
-        if self.is_attached && self.clients.group_lag(&group.name) == AttachedGroupLag::Pending {
+        if self.is_attached && self.clients.group_lag(&group.name).is_pending() {
             report.lag = None;
         }
         if self.is_attached && self.groups.has_stale_offsets(&group.name, self.time.at_ms) {
@@ -200,8 +199,8 @@ fn group_report(group: &GroupDetail) -> GroupReport {
             topic: Arc::clone(&one.name.topic),
             partition: one.name.partition,
             committed: one.committed?,
-            high_watermark: one.end,
-            lag: one.lag(),
+            high_watermark: one.end.value().map(u64::cast_signed),
+            lag: one.lag().value(),
         })
     };
     let offsets: Vec<CommittedOffsetReport> = group.partitions.iter().filter_map(offset).collect();

@@ -5,7 +5,7 @@ use super::clients::ClientReader;
 use super::diagnosis::{ClusterDiagnosisReport, Diagnoser};
 use super::explain::Explainer;
 use super::health::HealthReader;
-use super::impact::FaultImpactReader;
+use super::links::link_view;
 use super::partitions::PartitionDetailReader;
 use super::report::ReportReader;
 use super::{Observer, topics};
@@ -84,10 +84,7 @@ impl Observer {
             partition: request.partition.as_ref().and_then(|name| clients.partition_with_committed_offsets(name)),
             partition_detail: request.partition_detail.as_ref().and_then(|request| self.partition_detail_view(request)),
             scene: request.scene.as_ref().and_then(|name| PartitionDetailReader::new(self).scene_topic_view(name)),
-            link_faults: request
-                .faults
-                .as_ref()
-                .map(|request| Box::new(FaultImpactReader::new(self).faults_view(request))),
+            link: request.link.map(|link| Box::new(link_view(self, link))),
             brokers,
             controllers: self.controller_cards(),
         }

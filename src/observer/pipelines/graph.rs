@@ -19,7 +19,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::group::snapshot::GroupSnapshot;
 use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::telemetry::ClientMetrics;
-use kafkarium_view::StaleLag;
+use kafkarium_view::Measured;
 use kafkarium_view::{
     ApplicationFramework, ClusterTime, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
     PipelineTopic, is_internal,
@@ -37,10 +37,8 @@ const BOTTLENECK_RATE_PERCENT: u64 = 90;
 /// The lag of a group in a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct GroupTopicLag {
-    /// Records; `None` if it has no committed offset there.
-    pub records: Option<u64>,
-    /// The last known lag, if it is too old for `records`.
-    pub stale: Option<StaleLag>,
+    /// Records; unknown if it has no committed offset there.
+    pub records: Measured,
     /// Records a second by which its committed offsets move, if that is known.
     pub commits_per_s: Option<u64>,
     /// The age of the oldest record that it has not committed, in milliseconds, if that is known.
@@ -71,7 +69,7 @@ impl PipelineConsumerGroup {
                 .iter()
                 .filter_map(|(partition, committed)| Some(lag(committed.offset, high_watermark(topic, *partition)?)));
             // Without a known partition the lag is unknown, not zero.
-            let records = lags.reduce(|sum, lag| sum + lag);
+            let records = Measured::sum(lags.map(Measured::Current));
             waiting.insert(Arc::clone(topic), GroupTopicLag { records, ..GroupTopicLag::default() });
         }
 
@@ -89,7 +87,8 @@ impl PipelineConsumerGroup {
     /// Adds the lag of a share group in partitions, each by its topic. Their leaders report it, not the coordinator.
     pub fn add_share_lags<'a>(&mut self, lags: impl Iterator<Item = (&'a Arc<str>, u64)>) {
         for (topic, lag) in lags {
-            *self.waiting.entry(Arc::clone(topic)).or_default().records.get_or_insert(0) += lag;
+            let records = &mut self.waiting.entry(Arc::clone(topic)).or_default().records;
+            *records = Measured::Current(records.value().unwrap_or(0) + lag);
         }
     }
 }
@@ -244,8 +243,9 @@ impl<'a> PipelineGraphBuilder<'a> {
                 .reads
                 .entry(Arc::clone(&topic))
                 .or_insert_with(|| PipelineEdge { topic, ..PipelineEdge::default() });
-            edge.waits = waiting.records.or(edge.waits);
-            edge.stale_lag = waiting.stale;
+            if waiting.records.value().is_some() {
+                edge.waits = waiting.records;
+            }
             edge.commits_per_s = waiting.commits_per_s.or(edge.commits_per_s);
             edge.age_ms = waiting.behind_ms.or(edge.age_ms);
         }
@@ -257,7 +257,9 @@ impl<'a> PipelineGraphBuilder<'a> {
             let draft = self.application_of_group.get(&group.name).and_then(|name| self.applications.get_mut(name));
             for edge in draft.into_iter().flat_map(|draft| draft.reads.values_mut()) {
                 let waiting = group.waiting.get(&edge.topic).copied().unwrap_or_default();
-                edge.waits = edge.waits.or(waiting.records);
+                if edge.waits.value().is_none() {
+                    edge.waits = waiting.records;
+                }
                 edge.commits_per_s = edge.commits_per_s.or(waiting.commits_per_s);
                 edge.age_ms = edge.age_ms.or(waiting.behind_ms);
             }
@@ -645,7 +647,7 @@ fn find_bottleneck(applications: &[PipelineApplication], topics: &[PipelineTopic
     let found = candidates.filter_map(|(one, edge)| {
         let offered_per_s = topics.iter().find(|topic| topic.name == edge.topic)?.records_per_s;
         // Clients fetch ahead, so the committed offsets show better what is processed.
-        let waits = edge.waits?;
+        let waits = edge.waits.current()?;
         let takes_per_s = edge.commits_per_s.or(edge.records_per_s)?;
         let behind_ms = (waits * 1_000).checked_div(offered_per_s)?;
         let is_slow = takes_per_s * 100 < offered_per_s * BOTTLENECK_RATE_PERCENT;

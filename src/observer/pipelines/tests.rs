@@ -112,7 +112,10 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineConsumerGroup]) -> Pipelin
 fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineConsumerGroup {
     let member = |client: &&str| (Arc::from(*client), Arc::from("/127.0.0.1"));
     let waiting = |(topic, records): &(&str, u64)| {
-        (Arc::from(*topic), GroupTopicLag { records: Some(*records), ..GroupTopicLag::default() })
+        (
+            Arc::from(*topic),
+            GroupTopicLag { records: kafkarium_view::Measured::Current(*records), ..GroupTopicLag::default() },
+        )
     };
     PipelineConsumerGroup {
         name: Arc::from(name),
@@ -146,7 +149,7 @@ fn writers_topics_and_groups_are_put_together() {
         (vec!["billing".to_owned()], vec!["shop".to_owned()])
     );
     let billing = found.application("billing").expect("it is there");
-    assert_eq!((billing.reads[0].waits, billing.reads[0].age_ms, billing.members), (Some(7), Some(500), 1));
+    assert_eq!((billing.reads[0].waits.current(), billing.reads[0].age_ms, billing.members), (Some(7), Some(500), 1));
     assert_eq!((billing.guessed.as_deref(), found.bottleneck.as_ref()), (None, None));
     assert_eq!(
         found.topics.iter().map(|topic| (&*topic.name, topic.records_per_s)).collect::<Vec<_>>(),
@@ -347,7 +350,7 @@ fn flink_is_one_application_wherever_it_runs_and_what_waits_for_it_is_known() {
     let here = graph_of(&clients(Some(7)), std::slice::from_ref(&committed));
     assert_eq!(describe_shared(&here), ["sums: orders 600 > returns 20"]);
     let sums = here.application("sums").expect("it is there");
-    assert_eq!((sums.kind, sums.reads[0].waits), (ApplicationFramework::Flink, Some(70)));
+    assert_eq!((sums.kind, sums.reads[0].waits.current()), (ApplicationFramework::Flink, Some(70)));
     let elsewhere = graph_of(&clients(None), std::slice::from_ref(&committed));
     assert_eq!(describe_shared(&elsewhere), ["sums: orders 600 > ", "totals:  > returns 20"]);
 }

@@ -5,9 +5,10 @@ use super::sentence::{
     plain_span, strong_span, waiting_span,
 };
 use super::{ShownFinding, emphasized_span, symptom_span};
-use crate::numbers::format_count;
+use crate::numbers::pluralize;
+use kafkarium_base::format::format_duration;
 use kafkarium_view::assessment::{Finding, FindingLevel};
-use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, GroupLagDiagnosis};
+use kafkarium_view::{ClusterProblemDiagnosis, DiagnosisCause, GroupLagDiagnosis, Measured};
 
 /// A problem of a disk, a link or a client.
 pub(super) fn diagnosis_headline(shown: ShownFinding<'_>, diagnosis: &ClusterProblemDiagnosis) -> StatusHeadline {
@@ -72,7 +73,10 @@ pub(super) fn cause_headline(
 
 pub(super) fn group_lag_headline(lagging: &GroupLagDiagnosis) -> StatusHeadline {
     let diagnosis = &lagging.diagnosis;
-    let behind = lagging.age().map_or_else(|| format!("{} records", format_count(lagging.lag)), |age| age.to_string());
+    let behind = match lagging.age_ms {
+        Measured::Unknown => lagging.lag.describe(|lag| pluralize(lag, "record")),
+        age_ms => age_ms.describe(|ms| format_duration(ms / 1_000 * 1_000)),
+    };
     let subject = waiting_span(format!("{} is {behind} behind", lagging.group));
 
     let label = diagnosis.cause.label();

@@ -2,6 +2,7 @@
 
 use super::sentence::{StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span};
 use crate::numbers::{format_duration, format_offset, pluralize};
+use kafkarium_base::format::capitalize;
 use kafkarium_view::{ClusterView, DiskRecordLossView, LostRecords, ObservedInvariantViolation};
 
 /// Worse than lost records: the cluster has broken one of its guarantees.
@@ -19,9 +20,10 @@ pub(super) fn invariant_violation_headline(view: &ClusterView, broken: &Observed
 }
 
 pub(super) fn records_lost_headline(lost: &LostRecords) -> StatusHeadline {
-    let were = if lost.count == 1 { "was" } else { "were" };
+    let were = if lost.count.value() == Some(1) { "was" } else { "were" };
     let earlier = if lost.is_recent { "" } else { " earlier" };
-    let subject = error_span(format!("{} {were} lost{earlier}", pluralize(lost.count, "acknowledged record")));
+    let records = capitalize(&lost.count.describe(|count| pluralize(count, "acknowledged record")));
+    let subject = error_span(format!("{records} {were} lost{earlier}"));
 
     let offsets = if lost.first_offset == lost.last_offset {
         format!("offset {}", format_offset(lost.first_offset))
@@ -29,7 +31,7 @@ pub(super) fn records_lost_headline(lost: &LostRecords) -> StatusHeadline {
         format!("offsets {} to {}", format_offset(lost.first_offset), format_offset(lost.last_offset))
     };
     // The count is that of all partitions, and the offsets are those of the first one.
-    let is_only_partition = lost.count <= lost.last_offset.abs_diff(lost.first_offset) + 1;
+    let is_only_partition = lost.count.value() <= Some(lost.last_offset.abs_diff(lost.first_offset) + 1);
     let place = if is_only_partition { format!(" in {}", lost.name) } else { format!(", some in {}", lost.name) };
 
     let ends = [".".to_owned(), format!("{place}: {}.", lost.rule), format!("{place}, {offsets}: {}.", lost.rule)];
@@ -76,7 +78,7 @@ pub(super) fn repairable_loss_headline(loss: &DiskRecordLossView) -> StatusHeadl
         [
             fetches(format!(" what it lost of {name}.")),
             fetches(format!(" what its disk has lost of {name}.")),
-            fetches(format!(" what its disk has lost of {name}, {}: others have it.", format_lost_offsets(loss))),
+            fetches(format!(" what its disk has lost of {name}, {}.", format_lost_offsets(loss))),
         ],
     )
 }

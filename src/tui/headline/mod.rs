@@ -23,6 +23,7 @@ use super::screens::quorum::headline as quorum;
 use super::screens::wire::headline as wire;
 use kafkarium_view::assessment::{
     Finding, FindingGroup, FindingLevel, Problem, assess, describe_root_cause, group_findings, root_cause,
+    without_internal_partitions,
 };
 use kafkarium_view::{AttachedClusterDataKind, ClusterView, DiagnosisCause, ExplanationSubject};
 use sentence::{
@@ -77,7 +78,10 @@ pub(crate) fn list_problems(view: &ClusterView) -> Vec<(FindingLevel, String)> {
     if cluster_headline(view).more_count == 0 {
         return Vec::new();
     }
-    problems(&assess(view)).iter().map(|group| (group.first().level(), group.summary())).collect()
+    problems(&without_internal_partitions(assess(view)))
+        .iter()
+        .map(|group| (group.first().level(), group.summary()))
+        .collect()
 }
 
 /// The groups of findings, without those that only lack evidence.
@@ -188,6 +192,7 @@ fn finding_headline(shown: ShownFinding<'_>) -> StatusHeadline {
         Problem::NoBroker { starting, last } => nodes::starting_headline(shown, *starting, *last),
         Problem::NoController { .. } if !finding.is_certain => sentences_headline("NO CONTROLLER", shown),
         Problem::NoController { since_ms, election } => quorum::problem_headline(view, *since_ms, election.as_ref()),
+        Problem::ControllerCannotCommit(_) => sentences_headline("CANNOT COMMIT", shown),
         Problem::NoSpareVoter(_) => sentences_headline("NO SPARE VOTER", shown),
         Problem::NodeDown { .. } => nodes::node_down_headline(shown),
         Problem::NotServing { is_fenced: true, .. } => sentences_headline("FENCED", shown),

@@ -49,11 +49,7 @@ pub(super) fn starting_headline(shown: ShownFinding<'_>, count: usize, first: Op
         return new_headline("NO CONTROLLER", fit_sentences(subject, &further, None));
     }
 
-    // Only our own brokers accept connections before they serve them.
-    let mut further = vec![plain_span("Logs are read, then a controller is elected.")];
-    if view.host.attached.is_none() {
-        further.push(plain_span("Clients can connect already."));
-    }
+    let further = [plain_span("Logs are read, then a controller is elected.")];
     new_headline("STARTING", fit_sentences(subject, &further, None))
 }
 
@@ -63,7 +59,7 @@ pub(super) fn all_down_headline(view: &ClusterView) -> StatusHeadline {
         [_] => "H brings the broker back.",
         _ => "H brings them all back.",
     };
-    let further = ["Clients can neither produce nor consume.", "The logs are kept."].map(plain_span);
+    let further = [plain_span("Clients can neither produce nor consume.")];
     new_headline("NO BROKER", fit_sentences(error_span("No broker answers."), &further, Some(keys)))
 }
 
@@ -230,7 +226,7 @@ pub(super) fn catch_up_headline(one: &BrokerCatchUpView, is_certain: bool) -> St
             ],
             vec![
                 strong_span(format!("Broker {broker} is back. ")),
-                plain_span(format!("{fetches_clause}{behind} records in {replicas}. Then it joins the ISR.")),
+                plain_span(format!("{fetches_clause}{behind} records in {replicas}.")),
             ],
         ],
     )

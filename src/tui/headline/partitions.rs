@@ -4,7 +4,7 @@ use super::sentence::{
     HeadlineSpan, StatusHeadline, fit_sentences, key_hint_span, new_headline, plain_span, strong_span, waiting_span,
 };
 use super::{ShownFinding, diagnosis, nodes, symptom_span};
-use crate::numbers::{format_bytes, format_count, format_duration, pluralize};
+use crate::numbers::{format_bytes, format_duration, pluralize};
 use kafkarium_view::assessment::{Problem, nodes_down_with};
 use kafkarium_view::{ClusterProblemDiagnosis, ClusterView, PartitionCount, UnhealthyPartition};
 
@@ -58,11 +58,7 @@ pub(super) fn stalled_headline(
 }
 
 pub(super) fn under_replicated_headline(shown: ShownFinding<'_>) -> StatusHeadline {
-    let further = match excessive_consumer_lag(shown.view) {
-        0 => vec![plain_span("Clients can write and read."), plain_span("One more failure may stop them.")],
-        behind => vec![plain_span(format!("Consumers have a lag of {} records.", format_count(behind)))],
-    };
-    symptom_headline("UNDER-REPLICATED", shown, further)
+    symptom_headline("UNDER-REPLICATED", shown, Vec::from_iter(shown.root_cause_span()))
 }
 
 /// A symptom and its suspects if its cause is not known, or else the `further` sentences.
@@ -75,14 +71,6 @@ fn symptom_headline(chip: &str, shown: ShownFinding<'_>, further: Vec<HeadlineSp
     let medium = vec![symptom.clone(), plain_span(" The cause is not known: w lists the suspects.")];
     let long = vec![symptom.clone(), plain_span(format!(" {suspects}"))];
     new_headline(chip, [vec![symptom], medium, long])
-}
-
-/// Acknowledged records that the program's own consumers have not read, if there are more than usual.
-fn excessive_consumer_lag(view: &ClusterView) -> u64 {
-    /// Records of this time may still be in flight.
-    const SECONDS: u64 = 5;
-    let behind = view.ledger.map_or(0, |ledger| ledger.acked.saturating_sub(ledger.readable));
-    if behind > (view.user_totals().records_in_per_s * SECONDS).max(100) { behind } else { 0 }
 }
 
 /// The reassignments, and their progress.

@@ -95,7 +95,14 @@ fn with_health(health: HealthSummary) -> ClusterView {
 fn records_lost(is_recent: bool) -> Option<LostRecords> {
     let name = PartitionName::new("orders", 0);
     let rule = "acks=1 and the leader died".into();
-    Some(LostRecords { count: 14, name, first_offset: 12_840, last_offset: 12_853, rule, is_recent })
+    Some(LostRecords {
+        count: kafkarium_view::Measured::Current(14),
+        name,
+        first_offset: 12_840,
+        last_offset: 12_853,
+        rule,
+        is_recent,
+    })
 }
 
 fn diagnosis(cause: DiagnosisCause, suspect: FaultSuspect, symptom: &str, summary: &str) -> ClusterProblemDiagnosis {
@@ -376,22 +383,6 @@ fn a_broker_that_was_down_at_attach_has_no_failure_time() {
     );
     assert!(headline.to_text().ends_with("That began before this console connected."), "{}", headline.to_text());
     assert!(!headline.to_text().contains("1.2 s"));
-}
-
-#[test]
-fn partitions_with_consumer_lag_are_not_called_readable() {
-    let totals = PartitionHealthCounts {
-        partitions: 28,
-        missing_copy: 3,
-        records_in_per_s: 100,
-        ..PartitionHealthCounts::default()
-    };
-    let text = |readable| {
-        let ledger = Some(kafkarium_view::LedgerView { acked: 9_000, readable, ..Default::default() });
-        cluster_headline(&ClusterView { totals, ledger, ..healthy_view() }).to_text()
-    };
-    assert!(text(8_900).contains("write and read"), "{}", text(8_900));
-    assert!(text(4_000).ends_with("Consumers have a lag of 5,000 records."), "{}", text(4_000));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use crate::numbers::UNKNOWN;
 use crate::pen::{Pen, to_single_line, width};
 use crate::theme::ColorRole;
+use kafkarium_view::Measured;
 use ratatui::layout::Rect;
 use std::borrow::Cow;
 
@@ -44,6 +45,12 @@ impl<'a> Cell<'a> {
             Some(value) => Cell { rank: Some(value.into()), ..Cell::new(format(value), role) },
             None => Cell::new(UNKNOWN, ColorRole::Dim),
         }
+    }
+
+    /// A number that may not be current. An old one is dim.
+    pub(crate) fn measured(number: Measured, format: impl FnOnce(u64) -> String, role: ColorRole) -> Cell<'a> {
+        let role = if number.is_pending() || number == Measured::Unknown { ColorRole::Dim } else { role };
+        Cell::new(number.format(format), role).sorted_as(number.value().map(i128::from))
     }
 
     #[must_use]

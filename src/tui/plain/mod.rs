@@ -231,6 +231,7 @@ pub(crate) fn symbols_to_words(text: &str) -> String {
             '⇄' => out.push_str("and"),
             '×' => out.push_str("times "),
             '≥' => out.push_str("at least"),
+            '≤' => out.push_str("at most"),
             '−' | '–' => out.push('-'),
             '—' => out.push_str(" - "),
             '…' => out.push_str("..."),

@@ -8,7 +8,6 @@
 use super::super::headline;
 use super::super::numbers::{UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, pluralize};
 use super::super::widgets::mark;
-use crate::numbers::mark_lower_bound;
 use kafkarium_command::{CommandDoc, ConsoleCommandOutcome};
 use kafkarium_view::RULE_NAMES;
 use kafkarium_view::{
@@ -209,19 +208,11 @@ pub(crate) fn describe_groups(groups: &GroupsScreenData) -> Vec<String> {
         GroupState::NoCoordinator => "has no coordinator",
     };
     let group = |row: &kafkarium_view::GroupRow| {
-        let unknown = if row.is_lag_awaited { "lag not known yet" } else { "lag unknown" };
-        let stale = row
-            .stale_lag
-            .map(|stale| format!("lag {} {} ago", pluralize(stale.records, "record"), format_duration(stale.age_ms)));
-        let lag = row
-            .lag
-            .map(|lag| format!("lag {}", mark_lower_bound(pluralize(lag, "record"), row.is_lag_lower_bound)))
-            .or(stale)
-            .unwrap_or_else(|| unknown.to_owned());
+        let lag = row.lag.describe(|lag| pluralize(lag, "record"));
         let doing = if row.is_stuck { "stuck, one of its members commits nothing" } else { state(row.state) };
         let members =
-            row.members.map_or_else(|| "members unknown".to_owned(), |count| pluralize(count as u64, "member"));
-        format!("{}: {doing}, {members}, {lag}.", row.name)
+            row.members.value().map_or_else(|| "members unknown".to_owned(), |count| pluralize(count, "member"));
+        format!("{}: {doing}, {members}, lag {lag}.", row.name)
     };
     let mut lines: Vec<String> = groups.rows.iter().map(group).collect();
     let more = groups.total.saturating_sub(lines.len());

@@ -81,6 +81,8 @@ fn describe_broker(input: &SceneInput<'_>, card: &BrokerCard) -> (&'static str, 
     }
 
     match partitions.find(|partition| partition.replicas.iter().any(|replica| replica.broker == card.id)) {
+        // It may have a partition that the scene leaves out.
+        None if input.geometry.partitions.len() < input.topic.partition_count => ("", "", ColorRole::Faint),
         None => ("", "not used", ColorRole::Faint),
         Some(_) if input.partitions().any(|(_, partition)| is_catching_up(input, partition, card)) => {
             ("", "catches up", ColorRole::Lag)

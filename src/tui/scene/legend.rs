@@ -8,6 +8,8 @@ use crate::glyphs;
 use crate::numbers::{format_count, pluralize};
 use crate::pen::{truncate_partition_name, width};
 use crate::theme::ColorRole;
+use kafkarium_view::Measured;
+use kafkarium_view::PartitionWriteState;
 use kafkarium_view::{ClusterView, LedgerView, RecordTrafficKind, SceneLayer, SceneTopicView, ViewTimeMode};
 use ratatui::layout::Rect;
 
@@ -119,7 +121,11 @@ fn entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
 
     // Roles and links.
     if scene.has_symbol(SceneSymbol::Leader, true) {
-        entries.push(LegendEntry::of_symbol(SceneSymbol::Leader, "leader: takes writes"));
+        let takes_writes = input.partitions().all(|(_, partition)| partition.writes == PartitionWriteState::Accepted);
+        entries.push(LegendEntry::of_symbol(
+            SceneSymbol::Leader,
+            if takes_writes { "leader: takes writes" } else { "leader" },
+        ));
     }
     entries.extend(missing);
     if scene.has_symbol(SceneSymbol::Cross, false) {
@@ -176,11 +182,14 @@ fn layer_entries(scene: &Scene, input: &SceneInput<'_>) -> Vec<LegendEntry> {
 fn describe_ledger(view: &ClusterView) -> Option<(String, ColorRole)> {
     let Some(ledger) = view.ledger.filter(|ledger| ledger.acked > 0) else {
         let lost = view.health.lost.as_ref()?;
-        return Some((format!("{} lost", pluralize(lost.count, "acknowledged record")), ColorRole::Dead));
+        return Some((
+            format!("{} lost", lost.count.format(|count| pluralize(count, "acknowledged record"))),
+            ColorRole::Dead,
+        ));
     };
-    let lost = view.health.lost.iter().fold(ledger.lost, |most, lost| most.max(lost.count));
+    let lost = view.health.lost.as_ref().map_or(Measured::Current(ledger.lost), |lost| lost.count);
     let (fate, role) = match ledger {
-        _ if lost > 0 => (format!("{} lost", format_count(lost)), ColorRole::Dead),
+        _ if lost.value() > Some(0) => (format!("{} lost", lost.format(format_count)), ColorRole::Dead),
         LedgerView { unknown_since_ms: Some(_), .. } => ("losses unknown".to_owned(), ColorRole::Lag),
         LedgerView { unavailable: count @ 1.., .. } => (format!("{} unavailable", format_count(count)), ColorRole::Lag),
         LedgerView { duplicated: count @ 1.., .. } => (format!("{} duplicated", format_count(count)), ColorRole::Dead),

@@ -32,16 +32,6 @@ struct SceneLink<'a> {
     cells: Vec<Position>,
 }
 
-/// The words for the clients at one side of the scene.
-#[derive(Clone, Copy)]
-struct ClientWords {
-    noun: &'static str,
-    verb: &'static str,
-}
-
-const PRODUCER: ClientWords = ClientWords { noun: "producer", verb: "write" };
-const CONSUMER: ClientWords = ClientWords { noun: "consumer", verb: "read" };
-
 /// Whether a fault cuts a link, in any direction.
 pub(super) fn is_cut(view: &ClusterView, one: BrokerId, other: BrokerId) -> bool {
     let mut cut = view.faults.iter().filter(|fault| fault.kind == FaultKind::LinkCut).flat_map(|fault| &fault.links);
@@ -80,8 +70,8 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
         producers.extend(last_sender_of_records(input));
     }
     let consumers = client_names(input, |application| &application.reads);
-    let source = add_clients(scene, input, PRODUCER, &producers, None, input.geometry.producers);
-    let sink = add_clients(scene, input, CONSUMER, &consumers, consumer_lag(input), input.geometry.consumers);
+    let source = add_clients(scene, input, "producer", &producers, None, input.geometry.producers);
+    let sink = add_clients(scene, input, "consumer", &consumers, consumer_lag(input), input.geometry.consumers);
 
     let links: Vec<SceneLink<'_>> =
         input.partitions().flat_map(|(index, partition)| links_of(input, index, partition, source, sink)).collect();
@@ -135,7 +125,9 @@ fn consumer_lag(input: &SceneInput<'_>) -> Option<String> {
     let reads =
         input.view.pipelines.iter().flat_map(|graph| &graph.applications).flat_map(|application| &application.reads);
     let lags = reads.filter(|edge| edge.topic == input.options.partition.topic).filter_map(|edge| {
-        edge.waits.filter(|lag| *lag > edge.commits_per_s.or(edge.records_per_s).unwrap_or(0) * USUAL_LAG_SECONDS)
+        edge.waits
+            .current()
+            .filter(|lag| *lag > edge.commits_per_s.or(edge.records_per_s).unwrap_or(0) * USUAL_LAG_SECONDS)
     });
     Some(format!("lag {}", format_count(lags.max()?)))
 }
@@ -154,16 +146,15 @@ fn last_sender_of_records(input: &SceneInput<'_>) -> Option<String> {
 fn add_clients(
     scene: &mut Scene,
     input: &SceneInput<'_>,
-    words: ClientWords,
+    noun: &str,
     clients: &[String],
     lag: Option<String>,
     column: Rect,
 ) -> Rect {
     if input.geometry.is_vertical {
-        return add_client_row(scene, words, clients, lag, column);
+        return add_client_row(scene, noun, clients, lag, column);
     }
 
-    let ClientWords { noun, verb } = words;
     let has_box = input.geometry.has_client_boxes;
     let border = 1 + u16::from(has_box);
     let room = usize::from(column.height.saturating_sub(border).min(CLIENT_LINES_MAX));
@@ -173,9 +164,8 @@ fn add_clients(
         // An attached cluster reports only groups.
         0 if input.view.host.attached.is_some() => "unknown".to_owned(),
         0 => "none".to_owned(),
-        1 => format!("{verb}s"),
         count if count > named => format!("+{} more", count - named),
-        _ => verb.to_owned(),
+        _ => String::new(),
     };
     lines.push(lag.map_or((last, ColorRole::Dim), |lag| (lag, ColorRole::Lag)));
     lines.truncate(room);
@@ -199,8 +189,7 @@ fn add_clients(
 }
 
 /// Adds the producers or the consumers of a vertical scene. Returns the row at which links end.
-fn add_client_row(scene: &mut Scene, words: ClientWords, clients: &[String], lag: Option<String>, area: Rect) -> Rect {
-    let ClientWords { noun, verb } = words;
+fn add_client_row(scene: &mut Scene, noun: &str, clients: &[String], lag: Option<String>, area: Rect) -> Rect {
     scene.shapes.push(SceneShape::Frame { area, role: ColorRole::Dim, is_dashed: false, broker: None });
     let middle = Rect { y: area.y + area.height / 2, height: 1, ..area };
     let rest = scene.add_text(row_inside(area, area.y, 0), &format!(" {noun} "), ColorRole::Text, true);
@@ -208,7 +197,7 @@ fn add_client_row(scene: &mut Scene, words: ClientWords, clients: &[String], lag
 
     let last = match clients.len() {
         0 => "none".to_owned(),
-        1 => format!("{verb}s"),
+        1 => String::new(),
         count => format!("+{} more", count - 1),
     };
     let rest = scene.add_text(row, clients.first().map_or("", String::as_str), ColorRole::Client, false);

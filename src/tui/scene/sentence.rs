@@ -34,7 +34,10 @@ const OTHER_STATES: [SceneDescriber; 2] = [describe_cut_link, describe_follower]
 /// The ways in which a finding shows in a partition, a cause before its effect.
 fn describers_of(finding: &Finding) -> &'static [SceneDescriber] {
     match &finding.problem {
-        Problem::NoBroker { .. } | Problem::NoLeader { .. } | Problem::NoController { .. } => &[describe_lost_leader],
+        Problem::NoBroker { .. }
+        | Problem::NoLeader { .. }
+        | Problem::NoController { .. }
+        | Problem::ControllerCannotCommit(_) => &[describe_lost_leader],
         Problem::StaleLeader(_) => &[describe_stale_leader],
         Problem::RecordsLost(_) | Problem::UncleanElection(_) => &[describe_truncation],
         Problem::Stalled { .. } => &[describe_cut_link, describe_stall],
@@ -148,7 +151,10 @@ fn describe_lost_leader(input: &SceneInput<'_>, partition: &PartitionDetailView)
     let left_ms = input.card(leader)?.fenced_at_ms.and_then(|at_ms| at_ms.checked_sub(view.at_ms)).filter(|ms| *ms > 0);
     let absence = describe_absence(input, leader).or(left_ms.map(|_| "is silent"))?;
 
-    let has_controller = !input.findings.iter().any(|one| matches!(one.problem, Problem::NoController { .. }));
+    let has_controller = !input
+        .findings
+        .iter()
+        .any(|one| matches!(one.problem, Problem::NoController { .. } | Problem::ControllerCannotCommit(_)));
     let next = match left_ms.map(|ms| ms.div_ceil(100)) {
         _ if !has_controller => "no controller can pick another yet".to_owned(),
         Some(tenths) => format!("the controller waits {}.{} s more for it", tenths / 10, tenths % 10),

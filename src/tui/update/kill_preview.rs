@@ -60,9 +60,10 @@ pub(crate) fn effect(model: &Model) -> Option<&PendingKeyConfirm> {
     model.kill_preview.effect.as_ref().filter(|effect| effect.forecast.line == line)
 }
 
-/// Requests the effect, if the selection or the cluster may have changed it.
+/// Requests the effect in the row, if the selection or the cluster may have changed it. That of another key can cover the one of `K`.
 pub(super) fn refresh(model: &mut Model) -> Option<Cmd> {
-    let Some((_, line)) = key_and_line(model) else {
+    let covering = model.pending_confirm.as_ref().map(|pending| pending.forecast.line.clone());
+    let Some(line) = covering.or_else(|| Some(key_and_line(model)?.1)) else {
         model.kill_preview.requested = None;
         return None;
     };
@@ -75,6 +76,9 @@ pub(super) fn refresh(model: &mut Model) -> Option<Cmd> {
 
 /// Keeps an effect, if it is that of the row.
 pub(super) fn on_forecast(model: &mut Model, forecast: &CommandEffectPreview) {
+    if let Some(pending) = model.pending_confirm.as_mut().filter(|pending| pending.forecast.line == forecast.line) {
+        pending.forecast = forecast.clone();
+    }
     if let Some((key, _)) = key_and_line(model).filter(|(_, line)| *line == forecast.line) {
         let branches = model.view.host.can.rewind && model.view.is_past();
         let effect = PendingKeyConfirm { key, forecast: forecast.clone(), since_ms: model.now_ms, branches };

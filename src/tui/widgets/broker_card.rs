@@ -4,7 +4,7 @@
 //! ╭ ● broker 1 ★ ─ 9092 ╮      ╭ ✕ broker 2 ☆ ╌ 9093 ╮      ● broker 1  controller
 //! │ leads 8, follows 9  │      ╎  DEAD  2.4 s        ╎      leads 8 ▃▅▂▆▄ 0.9 MB/s
 //! │ in  ▆▂▂▆▄▆     0.9M │      ╎ kill −9    12:04:29 ╎
-//! │ out ▃▄▂▅▂▄     1.9M │      ╎ fenced at +2.0 s    ╎
+//! │ out ▃▄▂▅▂▄     1.9M │      ╎ fenced              ╎
 //! │ disk ▆▆▁▁▁▁    41 % │      ╎ R starts it         ╎
 //! ╰─────────────────────╯      ╰╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╯
 //! ```
@@ -18,7 +18,7 @@ use crate::numbers::{
 use crate::pen::{Pen, StyledText, longest_fitting, styled, styled_width, truncate_middle, width};
 use crate::regions::Target;
 use crate::theme::{ColorRole, Theme};
-use kafkarium_view::{BrokerCard, BrokerState, ClusterView, QuorumRoleView, ViewTimeMode};
+use kafkarium_view::{BrokerCard, BrokerState, ClusterView, Measured, QuorumRoleView, ViewTimeMode};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 
@@ -177,11 +177,7 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
             let text = format!("fenced in {}", format_duration(at - view.at_ms));
             pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Lag));
         }
-        Some(_) if is_attached => _ = pen.draw_text(x, y, cells, "fenced", theme.fg(ColorRole::Dim)),
-        Some(at) => {
-            let text = format!("fenced at +{}", format_duration(at.saturating_sub(card.since_ms)));
-            pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Dim));
-        }
+        Some(_) => _ = pen.draw_text(x, y, cells, "fenced", theme.fg(ColorRole::Dim)),
         None => {}
     }
     y += 1;
@@ -191,8 +187,9 @@ fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: 
 
 /// How long a broker has been in its state. An attached console notices a change late, so its time is a lower bound.
 fn format_time_in_state(view: &ClusterView, card: &BrokerCard) -> String {
-    let bound = if view.host.attached.is_some() { "≥ " } else { "" };
-    format!("{bound}{}", format_duration(view.at_ms.saturating_sub(card.since_ms)))
+    let time_ms = view.at_ms.saturating_sub(card.since_ms);
+    if view.host.attached.is_some() { Measured::AtLeast(time_ms) } else { Measured::Current(time_ms) }
+        .format(format_duration)
 }
 
 /// A broker that never responded has been down for an unknown time.

@@ -53,7 +53,8 @@ impl<'a> EventLine<'a> {
         let time = styled(format!("{}  ", format_event_time(view, event)), dim);
 
         let mut notes = String::new();
-        if let Some(until_ms) = event.until_ms {
+        // The end of a start would read as a crash.
+        if let Some(until_ms) = event.until_ms.filter(|_| event.kind != TimelineEventKind::BrokerStarting) {
             notes = match event.since_ms {
                 // Only bounds of its start and its end are known.
                 Some(since_ms) => format!(" (ended within {})", format_duration(until_ms.saturating_sub(since_ms))),

@@ -6,8 +6,11 @@ use crate::glyphs;
 use crate::numbers::{format_count, format_duration, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width};
 use crate::theme::{ColorRole, Theme};
-use kafkarium_view::{ClusterView, LedgerView};
+use kafkarium_view::{ClusterView, LedgerView, Measured};
 use ratatui::layout::Rect;
+
+/// So many acknowledged records can be on their way to a reader that nothing holds up.
+const IN_FLIGHT_MAX: u64 = 100;
 
 /// Whether the row has something to show. The brokers of a hosted cluster report the losses of all producers.
 pub(crate) fn has_content(view: &ClusterView) -> bool {
@@ -37,7 +40,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, view: &ClusterView) {
         (Some(ledger), _) => {
             // On a narrow terminal there are fewer words, but always the losses.
             let available = cells.saturating_sub(styled_width(&pieces));
-            let counts = |length| ledger_pieces(theme, ledger, view.at_ms, length);
+            let counts = |length| ledger_pieces(theme, view, ledger, length);
             let mut longer_forms =
                 [LedgerLength::Full, LedgerLength::Long, LedgerLength::Short].into_iter().map(counts);
             let fitting = longer_forms.find(|form| styled_width(form) <= available);
@@ -45,7 +48,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, row: Rect, view: &ClusterView) {
         }
         (None, Some(lost)) => {
             pieces.push(styled(
-                format!("{} lost", pluralize(lost.count, "acknowledged record")),
+                format!("{} lost", lost.count.format(|count| pluralize(count, "acknowledged record"))),
                 theme.bold(ColorRole::Dead),
             ));
         }
@@ -64,18 +67,28 @@ enum LedgerLength {
 }
 
 /// The counts of the ledger with their words.
-fn ledger_pieces(theme: &Theme, ledger: LedgerView, now_ms: u64, length: LedgerLength) -> Vec<StyledText<'static>> {
+fn ledger_pieces(
+    theme: &Theme,
+    view: &ClusterView,
+    ledger: LedgerView,
+    length: LedgerLength,
+) -> Vec<StyledText<'static>> {
     let dim = theme.fg(ColorRole::Dim);
     let strong = theme.bold(ColorRole::Text);
-    let acknowledged = if length == LedgerLength::Full { " records acknowledged" } else { " acknowledged" };
+    let acknowledged =
+        if length == LedgerLength::Full && ledger.acked != 1 { " records acknowledged" } else { " acknowledged" };
     let mut pieces = vec![styled(format_count(ledger.acked), strong), styled(acknowledged, dim)];
 
+    // The ledger counts what its own reader has seen, and a fault can hold that reader up.
+    let is_reader_behind = !view.faults.is_empty() && ledger.acked > ledger.readable + ledger.lost + IN_FLIGHT_MAX;
+    let seen =
+        |count| if is_reader_behind { Measured::AtLeast(count) } else { Measured::Current(count) }.format(format_count);
     if length > LedgerLength::Shortest {
         let readable = ledger.readable.saturating_sub(ledger.unavailable);
-        pieces.extend([styled(format!("   {}", format_count(readable)), strong), styled(" readable", dim)]);
+        pieces.extend([styled(format!("   {}", seen(readable)), strong), styled(" readable", dim)]);
     }
     if ledger.unavailable > 0 {
-        pieces.push(styled(format!("   {} unavailable", format_count(ledger.unavailable)), theme.bold(ColorRole::Lag)));
+        pieces.push(styled(format!("   {} unavailable", seen(ledger.unavailable)), theme.bold(ColorRole::Lag)));
     }
 
     // The other counts are those of the program's own producers, so they need not add up with the losses.
@@ -87,12 +100,18 @@ fn ledger_pieces(theme: &Theme, ledger: LedgerView, now_ms: u64, length: LedgerL
     };
     let is_crowded = length == LedgerLength::Shortest && ledger.unavailable + ledger.unacked_sent > 0
         || length <= LedgerLength::Short && has_foreign_losses;
-    for (count, word) in [(ledger.lost, lost), (ledger.duplicated, "duplicated"), (ledger.reordered, "reordered")] {
-        if count == 0 && word != lost && is_crowded {
+    let lost_count = view.health.lost.as_ref().map_or(Measured::Current(ledger.lost), |lost| lost.count);
+    for (count, word) in [
+        (lost_count, lost),
+        (Measured::Current(ledger.duplicated), "duplicated"),
+        (Measured::Current(ledger.reordered), "reordered"),
+    ] {
+        let is_zero = count == Measured::Current(0);
+        if is_zero && word != lost && is_crowded {
             continue;
         }
-        let style = if count > 0 { theme.bold(ColorRole::Dead) } else { strong };
-        pieces.extend([styled(format!("   {}", format_count(count)), style), styled(format!(" {word}"), dim)]);
+        let style = if is_zero { strong } else { theme.bold(ColorRole::Dead) };
+        pieces.extend([styled(format!("   {}", count.format(format_count)), style), styled(format!(" {word}"), dim)]);
     }
 
     if ledger.unacked_sent > 0 {
@@ -101,7 +120,7 @@ fn ledger_pieces(theme: &Theme, ledger: LedgerView, now_ms: u64, length: LedgerL
         pieces.push(styled(format!("   acks=0: {found} of {sent} stored"), dim));
     }
     if let Some(since_ms) = ledger.unknown_since_ms {
-        let age = format_duration(now_ms.saturating_sub(since_ms));
+        let age = format_duration(view.at_ms.saturating_sub(since_ms));
         let text = match length {
             LedgerLength::Full | LedgerLength::Long => format!("   these counts are uncertain for the last {age}"),
             LedgerLength::Short | LedgerLength::Shortest => format!("   unknown for {age}"),

@@ -4,10 +4,10 @@
 
 use crate::{
     AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, ClusterProblemDiagnosis, CommitBeyondLogEnd,
-    DiagnosisCause, DiskRecordLossView, ExplanationSubject, FaultSuspect, GroupLagDiagnosis, GroupsWithoutCoordinator,
-    LongTransaction, LostRecords, NodeName, ObservedInvariantViolation, OutageSummary, PartitionCount, PartitionName,
-    PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup, ThrottledClient, UncleanElection, UnhealthyPartition,
-    UnreadableRecords, VoterShortage,
+    CommitStall, DiagnosisCause, DiskRecordLossView, ExplanationSubject, FaultSuspect, GroupLagDiagnosis,
+    GroupsWithoutCoordinator, LongTransaction, LostRecords, NodeName, ObservedInvariantViolation, OutageSummary,
+    PartitionCount, PartitionName, PipelineBottleneck, QuorumOutage, StaleLeader, StuckGroup, ThrottledClient,
+    UncleanElection, UnhealthyPartition, UnreadableRecords, VoterShortage,
 };
 use serde::Serialize;
 use std::sync::Arc;
@@ -46,6 +46,8 @@ pub enum Problem {
         since_ms: Option<u64>,
         election: Option<QuorumOutage>,
     },
+    /// True while the active controller has records that have not reached a majority of the voters for two seconds.
+    ControllerCannotCommit(CommitStall),
     /// A process has ended, is suspended, or does not answer. Only the node that failed last has its `outage`.
     NodeDown {
         node: NodeName,
@@ -176,6 +178,7 @@ impl Finding {
             Problem::DiskLoss(_) => "disk_loss",
             Problem::UncleanElection(_) => "unclean_election",
             Problem::NoController { .. } => "no_controller",
+            Problem::ControllerCannotCommit(_) => "controller_cannot_commit",
             Problem::NodeDown { .. } => "node_down",
             Problem::NotServing { .. } => "not_serving",
             Problem::NoLeader { .. } => "no_leader",
@@ -206,7 +209,7 @@ impl Finding {
             Problem::CommitIntervalUnknown { .. } | Problem::NotObserved(_) => return FindingLevel::Unknown,
             Problem::NoResponse | Problem::NoBroker { .. } | Problem::RuleBroken(_) | Problem::RecordsLost(_) => true,
             Problem::NoController { .. } | Problem::NoLeader { .. } | Problem::StaleLeader(_) => true,
-            Problem::NoCoordinator(_) => true,
+            Problem::ControllerCannotCommit(_) | Problem::NoCoordinator(_) => true,
             Problem::DiskLoss(loss) => loss.is_permanent,
             Problem::UncleanElection(election) => election.lost_offsets > 0,
             Problem::Diagnosed(diagnosis) => !matches!(
@@ -241,7 +244,7 @@ impl Finding {
             ),
             Problem::NoBroker { .. } | Problem::NoController { .. } | Problem::NotServing { .. } => true,
             Problem::NoLeader { .. } | Problem::Stalled { .. } | Problem::UnderReplicated { .. } => true,
-            Problem::UnreadableRecords(_) | Problem::StaleLeader(_) => true,
+            Problem::UnreadableRecords(_) | Problem::StaleLeader(_) | Problem::ControllerCannotCommit(_) => true,
             _ => false,
         }
     }
@@ -249,7 +252,7 @@ impl Finding {
     /// What `w` explains. [`ExplanationSubject::Headline`] stands for the finding itself.
     pub fn subject(&self) -> ExplanationSubject {
         match &self.problem {
-            Problem::NoController { .. } => ExplanationSubject::Quorum,
+            Problem::NoController { .. } | Problem::ControllerCannotCommit(_) => ExplanationSubject::Quorum,
             Problem::NoBroker { last: Some(node), .. }
             | Problem::NodeDown { node, .. }
             | Problem::NotServing { node, .. } => ExplanationSubject::Broker(node.id),

@@ -170,7 +170,9 @@ impl<'a> FindingGroup<'a> {
     pub fn remedy_sentences(&self) -> Vec<String> {
         let mut sentences = Vec::new();
         let mut to_start = Vec::new();
-        for finding in &self.findings {
+        // The return of a broker alone changes nothing while its partitions wait for a controller.
+        let causes = self.findings.iter().filter_map(|finding| finding.cause.as_deref());
+        for finding in self.findings.iter().copied().chain(causes) {
             match &finding.remedy {
                 Remedy::Start(nodes) => to_start.extend(nodes),
                 _ => sentences.extend(finding.remedy_sentence()),

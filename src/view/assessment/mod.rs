@@ -48,6 +48,18 @@ pub fn assess(view: &ClusterView) -> Vec<Finding> {
     found
 }
 
+/// The findings as the console words them: about internal partitions only where no others have the same problem.
+pub fn without_internal_partitions(findings: Vec<Finding>) -> Vec<Finding> {
+    let leaderless = |finding: &Finding| match &finding.problem {
+        Problem::NoLeader { partition, .. } => Some(partition.name.is_internal()),
+        _ => None,
+    };
+    let affects_users = findings.iter().any(|finding| leaderless(finding) == Some(false));
+
+    let shown = findings.into_iter().filter(|finding| !(affects_users && leaderless(finding) == Some(true)));
+    shown.map(Finding::shortened).collect()
+}
+
 /// The diagnoses that are problems of their own. The others belong to the finding about a node or a partition.
 fn diagnosed(view: &ClusterView) -> impl Iterator<Item = Finding> {
     let is_own_problem = |cause: Cause| {
@@ -220,11 +232,12 @@ fn losses(view: &ClusterView) -> impl Iterator<Item = Finding> {
     [acknowledged, on_disk, by_election].into_iter().flatten()
 }
 
+/// What keeps the metadata from changing.
 fn no_controller(view: &ClusterView) -> Option<Finding> {
     let since_ms = view.health.no_controller_since_ms;
     let election = view.health.election.clone();
     if since_ms.is_none() && election.is_none() {
-        return None;
+        return view.health.commit_stall.map(|stall| Problem::ControllerCannotCommit(stall).into());
     }
     let voters: Vec<BrokerId> =
         view.nodes().filter(|card| card.quorum != QuorumRoleView::Observer).map(|card| card.id).collect();

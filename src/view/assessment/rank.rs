@@ -60,11 +60,13 @@ fn harm_of(finding: &Finding, view: &ClusterView) -> (Harm, u8) {
         Problem::NoResponse | Problem::NoBroker { .. } => (Harm::NoService, 0),
 
         // Partitions wait for the controller, so it has to come back first.
-        Problem::NoController { .. } if view.totals.no_leader > 0 => (Harm::Outage, 1),
+        Problem::NoController { .. } | Problem::ControllerCannotCommit(_) if view.totals.no_leader > 0 => {
+            (Harm::Outage, 1)
+        }
         // The return of a broker does not end this one.
         Problem::NoLeader { .. } if matches!(finding.remedy, Remedy::ElectUnclean(_)) => (Harm::Outage, 2),
         Problem::NoLeader { .. } => (Harm::Outage, 3),
-        Problem::NoController { .. } => (Harm::Outage, 6),
+        Problem::NoController { .. } | Problem::ControllerCannotCommit(_) => (Harm::Outage, 6),
         Problem::StaleLeader(_) => (Harm::Outage, 7),
         Problem::NoCoordinator(_) => (Harm::Outage, 8),
 

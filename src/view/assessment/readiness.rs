@@ -22,7 +22,7 @@ fn prevents_writes(finding: &Finding, findings: &[Finding]) -> bool {
         // Programs wait for readiness before they create topics that need every broker.
         Problem::NotServing { is_fenced, .. } => !is_fenced && finding.is_certain,
         // Leaders serve without a controller, but cannot remove a follower from the ISR.
-        Problem::NoController { .. } => findings.iter().any(stops_a_replica),
+        Problem::NoController { .. } | Problem::ControllerCannotCommit(_) => findings.iter().any(stops_a_replica),
         // A slow follower only delays the response.
         Problem::Stalled { count, .. } => count.user > 0 && root_cause(finding, findings).is_some_and(stops_a_replica),
         Problem::Diagnosed(diagnosis) => match (diagnosis.cause, diagnosis.suspects.first()) {

@@ -100,7 +100,10 @@ impl Finding {
             Problem::NoResponse | Problem::NoBroker { .. } => "No broker answers.".to_owned(),
             Problem::RuleBroken(broken) => format!("{} does not hold: {}.", broken.rule, broken.what),
             Problem::RecordsLost(lost) => {
-                format!("The cluster has lost {}.", format_records(lost.count, "acknowledged record"))
+                format!(
+                    "The cluster has lost {}.",
+                    lost.count.describe(|count| format_records(count, "acknowledged record"))
+                )
             }
             Problem::DiskLoss(loss) => format!(
                 "{} {} records on broker {}.",
@@ -112,8 +115,14 @@ impl Finding {
                 format!("{name} {} an unclean election.", if self.is_certain { "has had" } else { "may have had" })
             }
             Problem::UncleanElection(election) => format!("{} lost records in an unclean election.", election.name),
+            Problem::NoController { election: Some(QuorumOutage { cut_off: Some((leader, _)), .. }), .. } => {
+                format!("Controller {leader} has lost its majority.")
+            }
             Problem::NoController { .. } if self.is_certain => "There is no controller.".to_owned(),
             Problem::NoController { .. } => "No controller answers.".to_owned(),
+            Problem::ControllerCannotCommit(stall) => {
+                format!("Controller {} cannot commit its decisions.", stall.controller)
+            }
             Problem::NodeDown { node, state: BrokerState::Silent { reason }, .. } => {
                 format!("{node:#} {}.", BrokerState::describe_silence(reason))
             }
@@ -201,14 +210,17 @@ impl Finding {
 
     /// The same without the number of internal partitions, unless there are no others.
     pub fn short_symptom(&self) -> String {
-        let mut shortened = self.clone();
+        self.clone().shortened().symptom()
+    }
+
+    pub(super) fn shortened(mut self) -> Finding {
         if let Problem::NoLeader { count, .. }
         | Problem::Stalled { count, .. }
-        | Problem::UnderReplicated { count, .. } = &mut shortened.problem
+        | Problem::UnderReplicated { count, .. } = &mut self.problem
         {
             *count = count.shortened();
         }
-        shortened.symptom()
+        self
     }
 
     /// The cause and further effects, a sentence each.
@@ -218,12 +230,15 @@ impl Finding {
             Problem::NoController { election, .. } => {
                 return vec![quorum_reason(election.as_ref()), "No partition can get a new leader.".to_owned()];
             }
+            Problem::ControllerCannotCommit(_) => {
+                "Its records do not reach a majority of the voters, so no leader or ISR changes.".to_owned()
+            }
             Problem::RecordsLost(lost) => {
                 format!("The first is offset {} of {}: {}.", lost.first_offset, lost.name, lost.rule)
             }
             Problem::DiskLoss(loss) => format!("Broker {}'s disk is damaged.", loss.broker),
             Problem::UncleanElection(UncleanElection { leader, lost_offsets: 0, .. }) => {
-                format!("Its leader {leader} was last seen out of sync.")
+                format!("Its leader {leader} was last seen out of sync before that.")
             }
             Problem::UncleanElection(UncleanElection { leader, lost_offsets, .. }) => format!(
                 "Its new leader {leader} lacked at least {}.",
@@ -236,7 +251,7 @@ impl Finding {
             Problem::UnreadableRecords(_) => {
                 "A high watermark does not advance below min.insync.replicas, even for records that were acknowledged with acks=1.".to_owned()
             }
-            Problem::NoCoordinator(_) => "Members keep reading, but cannot join or commit.".to_owned(),
+            Problem::NoCoordinator(_) => "Members cannot join or commit.".to_owned(),
             Problem::CommitBeyondLogEnd(CommitBeyondLogEnd { partition, committed, log_end, .. }) => {
                 let committed = format_thousands(*committed);
                 let log_end = format_thousands(*log_end);
@@ -290,7 +305,10 @@ impl Finding {
             (Remedy::Start(_), [only]) => format!("{subject} has only one replica, on broker {only}."),
             _ if candidates.eligible.is_empty() => format!("No replica{of_name} is known to have every record."),
             _ if candidates.ineligible.is_empty() => format!("No replica{of_name} is available."),
-            _ => format!("Only {} can have every record{of_name}.", format_ids("broker", &candidates.eligible)),
+            _ => {
+                let is = if candidates.eligible.len() == 1 { "is" } else { "are" };
+                format!("Only {} {is} eligible as the leader{of_name}.", format_ids("broker", &candidates.eligible))
+            }
         }];
 
         if matches!(self.remedy, Remedy::Start(_))

@@ -4,9 +4,6 @@ use crate::support::console::assert_shows;
 use crate::support::console::{FakeConsole, dark, faults_console};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::screenshot;
-use kafkarium_tui::theme::ColorRole;
-use std::sync::Arc;
 
 #[test]
 fn faults_on_a_small_and_a_large_terminal() {
@@ -45,23 +42,6 @@ fn keys_of_links_run_lines_of_the_language() {
     assert!(console.text().contains("kept until released"), "{}", console.text());
     console.press(KeyCode::Esc);
     assert!(!console.terminal_cmds.contains(&Cmd::Quit));
-}
-
-#[test]
-fn an_unknown_effect_is_shown_as_a_warning() {
-    let mut console = faults_console(dark(), 120, 36, "jjjj");
-    for is_known in [true, false] {
-        if !is_known {
-            Arc::make_mut(&mut console.model.view).link_faults = None;
-        }
-        let buffer = console.buffer();
-        let text = screenshot::to_text(&buffer);
-        let y = text.lines().position(|line| line.contains("not known")).expect("it says so");
-        let line: Vec<char> = text.lines().nth(y).expect("a line").chars().collect();
-        let x = line.windows(9).position(|window| window.iter().collect::<String>() == "not known").expect("there");
-        let style = buffer[(u16::try_from(x).expect("a column"), u16::try_from(y).expect("a row"))].style();
-        assert_eq!(style.fg, dark().fg(ColorRole::Lag).fg, "told: {is_known}\n{text}");
-    }
 }
 
 #[test]

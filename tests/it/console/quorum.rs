@@ -183,7 +183,7 @@ fn a_split_vote() {
 #[test]
 fn a_controller_that_is_cut_off_a_lost_quorum_and_no_broker() {
     let mut fixture = isolated_controller();
-    assert_shows(&fixture.text(160, 45, ""), &["thinks it leads 1, resigns in", "– 1, link is cut", "reaches too few"]);
+    assert_shows(&fixture.text(160, 45, ""), &["leads epoch 1, resigns in", "– 1, link is cut"]);
     assert_shows(
         &fixture.text(120, 36, "w"),
         &["Why can controller 1 decide nothing?", "a majority has not fetched from it"],

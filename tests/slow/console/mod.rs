@@ -20,6 +20,7 @@ mod properties;
 mod saving;
 mod scene;
 mod simulated;
+mod statements;
 mod topics;
 mod traps;
 

@@ -119,7 +119,7 @@ fn groups_open_with_the_worst_and_stay_in_order_and_b_shows_the_next_record() {
     console.advance(3_000);
     let names = |console: &SimulatedConsole| {
         let groups = console.model.view.groups.as_ref().expect("the list of groups");
-        Vec::from_iter(groups.rows.iter().map(|row| (row.name.to_string(), row.lag)))
+        Vec::from_iter(groups.rows.iter().map(|row| (row.name.to_string(), row.lag.current())))
     };
 
     console.keys("4");

@@ -10,9 +10,7 @@ use kafkarium_live::{LiveBackend, LiveCluster};
 use kafkarium_sim::interactive::InteractiveSim;
 use kafkarium_sim::run::SimRun;
 use kafkarium_sim::run::timeline::SimTimeline;
-use kafkarium_view::{
-    BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, FaultsScreenDataRequest, TimelineEventKind, ViewRequest,
-};
+use kafkarium_view::{BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, TimelineEventKind, ViewRequest};
 use std::sync::Arc;
 use tempfile::TempDir;
 
@@ -68,8 +66,8 @@ impl Host {
     fn view(&mut self, explain: ExplanationSubject) -> Arc<ClusterView> {
         // A condition makes a live cluster update its observer.
         self.run("expect faults >= 0");
-        let faults = Some(FaultsScreenDataRequest { link: Some((BrokerId(1), BrokerId(2))), line: None });
-        let request = ViewRequest { explain: Some(explain), faults, ..ViewRequest::default() };
+        let link = Some((BrokerId(1), BrokerId(2)));
+        let request = ViewRequest { explain: Some(explain), link, ..ViewRequest::default() };
         match self {
             Host::Live { backend, .. } => backend.view(&request),
             Host::Simulated(sim) => sim.view(&request),
@@ -81,7 +79,7 @@ impl Host {
         let view = self.view(ExplanationSubject::Headline);
         let mut texts: Vec<String> = view.faults.iter().map(|fault| fault.text.clone()).collect();
         texts.sort();
-        (texts, view.link_faults.as_ref().and_then(|faults| faults.link.as_ref()).expect("the link").faults)
+        (texts, view.link.as_ref().expect("the link").faults)
     }
 
     /// Waits until the explanation has all phrases, and returns it.

@@ -136,4 +136,8 @@ impl AssessedConsole for AttachedConsole {
     fn view(&mut self, world: &World, request: &ViewRequest) -> ClusterView {
         self.state.build_view(request, world.now.as_millis())
     }
+
+    fn predict_effect(&self, command: &kafkarium_command::Command) -> Option<kafkarium_view::PredictedCommandEffect> {
+        self.state.observer.predict_effect(command)
+    }
 }

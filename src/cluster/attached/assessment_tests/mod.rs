@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 11] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 12] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -23,10 +23,11 @@ const HOSTED_REGRESSION_SEEDS: [u64; 11] = [
     3_000_084,     // A broker is stopped before it has ever served.
     3_000_775,     // A zombie loses records, and its successor dies.
     4_000_560,     // Two controllers decide the same leader epoch.
+    2_026_123_582, // A disk becomes slow soon after a stall that has another cause.
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 16] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 17] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -42,6 +43,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 16] = [
     4_000_136, // A broker refuses to return its log end.
     4_000_447, // A zombie has a transaction that is long over.
     4_000_890, // Records have arrived while the console reached no leader.
+    5_000_022, // The last answer before the console is cut off is not about the newest controller.
     5_000_143, // The console was cut off between a commit and the next report of its partition.
 ];
 
@@ -58,8 +60,14 @@ fn sample(seeds: &[u64], count: usize) -> impl Iterator<Item = u64> {
 }
 
 fn assert_all_pass(reports: impl Iterator<Item = SimRunReport>) {
-    let describe = |report: SimRunReport| Some(format!("seed {}: {}", report.seed, report.failure?.violation));
-    let failures: Vec<String> = reports.filter_map(describe).collect();
+    let mut previews = 0;
+    let mut failures = Vec::new();
+    for report in reports {
+        previews += report.counts.get("preview").copied().unwrap_or(0);
+        failures.extend(report.failure.map(|failure| format!("seed {}: {}", report.seed, failure.violation)));
+    }
+
+    println!("{previews} previews were tried");
     assert!(failures.is_empty(), "{} seeds fail:\n{}", failures.len(), failures.join("\n"));
 }
 

@@ -4,8 +4,8 @@ use kafkarium_sim::assessment::{ConsoleOutput, PlantedConsoleBug};
 use kafkarium_view::assessment::{Finding, Problem, Remedy};
 use kafkarium_view::{
     AttachedClusterDataKind, BrokerCatchUpView, BrokerId, BrokerState, DiagnosisCause, FaultSuspect, GroupRow,
-    GroupState, PartitionName, RecordAge, ReplicaSyncStatus, ReplicaView, SceneRecordState, StuckGroup,
-    TimelineEventKind,
+    GroupState, Measured, PartitionName, PredictedOutcome, ReplicaSyncStatus, ReplicaView, SceneRecordState,
+    StuckGroup, TimelineEventKind,
 };
 
 const fn bug(name: &'static str, found_as: &'static str, apply: fn(&mut ConsoleOutput)) -> PlantedConsoleBug {
@@ -52,12 +52,12 @@ pub(super) const OF_ANY_CONSOLE: &[PlantedConsoleBug] = &[
     }),
     bug("a follower with records of its own", "divergence", truncate_followers),
     bug("a lag beyond the log", "lag of a group", |output| {
-        group_rows(output).for_each(|row| row.lag = Some(1_000_000));
+        group_rows(output).for_each(|row| row.lag = Measured::Current(1_000_000));
     }),
     bug("a lag that is older than the cluster", "age of a lag", |output| {
         let age_ms = output.view.at_ms + 10_000;
         let summaries = output.view.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows);
-        summaries.for_each(|summary| summary.age = Some(RecordAge::Measured(age_ms)));
+        summaries.for_each(|summary| summary.age_ms = Measured::Current(age_ms));
     }),
     bug("every group is empty", "group state", |output| {
         group_rows(output).for_each(|row| row.state = GroupState::Empty);
@@ -78,6 +78,13 @@ pub(super) const OF_ANY_CONSOLE: &[PlantedConsoleBug] = &[
 
 /// Bugs that show in the failover of a hosted cluster.
 pub(super) const OF_FAILOVER: &[PlantedConsoleBug] = &[
+    bug("previews ignore the quorum", "preview", |output| {
+        for outcome in output.preview.iter_mut().flat_map(|preview| &mut preview.outcomes) {
+            if let PredictedOutcome::NoLeader(names) = outcome {
+                *outcome = PredictedOutcome::NewLeaders(std::mem::take(names));
+            }
+        }
+    }),
     bug("no no_broker", "missing no_broker", |output| omit(output, "no_broker")),
     bug("no no_controller", "missing no_controller", |output| omit(output, "no_controller")),
     bug("no not_serving", "missing not_serving", |output| omit(output, "not_serving")),
@@ -157,11 +164,11 @@ pub(super) const OF_CLIENTS: &[PlantedConsoleBug] = &[
         output.view.groups = None;
         output.view.group_summaries = None;
     }),
-    bug("no lags", "missing lag of a group", |output| group_rows(output).for_each(|row| row.lag = None)),
-    bug("every lag is 0", "lag of a group", |output| group_rows(output).for_each(|row| row.lag = Some(0))),
+    bug("no lags", "missing lag of a group", |output| group_rows(output).for_each(|row| row.lag = Measured::Unknown)),
+    bug("every lag is 0", "lag of a group", |output| group_rows(output).for_each(|row| row.lag = Measured::Current(0))),
     bug("every lag is young", "age of a lag", |output| {
         let summaries = output.view.group_summaries.iter_mut().flat_map(|groups| &mut groups.rows);
-        summaries.for_each(|summary| summary.age = summary.age.map(|_| RecordAge::Measured(2_000)));
+        summaries.for_each(|summary| summary.age_ms = summary.age_ms.value().map(|_| 2_000).into());
     }),
 ];
 

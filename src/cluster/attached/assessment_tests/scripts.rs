@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 /// Commands for a cluster of three brokers, and the kinds of findings that they have to cause.
 struct Script {
     dedicated_controllers: u8,
-    /// Each step has its commands, one on a line, and the seconds until the next step.
+    /// Each step has its commands, one on a line, and the seconds until the next step. One after `?` is only previewed.
     steps: &'static [(&'static str, u64)],
     reaches: &'static [&'static str],
 }
@@ -31,8 +31,9 @@ const FAILOVER: Script = Script {
         ),
         ("link cut 1 2,3,101,102,103", 7),
         ("kill 1 101\nlink heal 1 2,3,101,102,103", 6),
-        ("kill 3", 7),
-        ("kill 2 102", 6),
+        ("? kill 3\n? stop 2\n? kill 102\nkill 3", 7),
+        ("? kill 2 102\nkill 2 102", 6),
+        ("? start 1", 0),
         ("heal", 3),
     ],
     reaches: &[
@@ -109,6 +110,19 @@ const LINKS: Script = Script {
     reaches: &["catching_up", "disk_loss", "reassigning"],
 };
 
+/// The two voters that are left have a round trip that is longer than the timeout of their requests.
+const SLOW_QUORUM: Script = Script {
+    dedicated_controllers: 0,
+    steps: &[
+        (
+            "topic create orders --assignment 3:2:1\nproduce orders --rate 10/s\nexpect controller = 1\nlink delay 1 2 200ms",
+            3,
+        ),
+        ("? kill 3\nkill 3", 6),
+    ],
+    reaches: &["controller_cannot_commit"],
+};
+
 /// The rule's tolerance for an attached console is long, so one fault lasts for all of it.
 const ATTACHED: Script = Script {
     dedicated_controllers: 1,
@@ -139,7 +153,12 @@ fn play<C: AssessedConsole>(script: &Script, attach: fn(&mut World) -> C, bugs: 
         if *commands == "heal" {
             assessment.try_remedies();
         }
-        commands.lines().for_each(|line| assessment.execute(line.trim()));
+        for line in commands.lines().map(str::trim) {
+            match line.strip_prefix("? ") {
+                Some(previewed) => assessment.try_preview(previewed),
+                None => assessment.execute(line),
+            }
+        }
         assessment.run_for(seconds * 1_000);
     }
     assessment.require_lost_records();
@@ -170,6 +189,12 @@ fn problems_of_clients_are_shown_truly_and_their_planted_bugs_are_found() {
 #[ignore = "slow"]
 fn faults_of_links_and_disks_are_shown_truly_and_their_planted_bugs_are_found() {
     play(&LINKS, HostedConsole::new, &[OF_LINKS]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_election_that_is_not_committed_is_not_shown() {
+    play(&SLOW_QUORUM, HostedConsole::new, &[]);
 }
 
 #[test]
@@ -210,6 +235,7 @@ fn every_kind_of_finding_is_reached_by_a_test() {
     let (arms, _) = rest.split_once("\n    }").expect("its end");
     let kinds: BTreeSet<&str> = arms.split('"').skip(1).step_by(2).collect();
 
-    let reached = [FAILOVER, CLIENTS, LINKS, ATTACHED].into_iter().flat_map(|script| script.reaches).copied();
+    let reached =
+        [FAILOVER, CLIENTS, LINKS, SLOW_QUORUM, ATTACHED].into_iter().flat_map(|script| script.reaches).copied();
     assert_eq!(kinds, reached.chain(["rule_broken"]).collect());
 }

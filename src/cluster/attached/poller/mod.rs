@@ -158,7 +158,8 @@ pub(super) struct ClusterPoller {
     /// Where the last response with eligible leader replicas has ended, if it did not have all.
     eligible_leaders_cursor: Option<Cursor>,
     /// The response that ends an outage of the quorum. It counts with the next metadata, because the known metadata may be old.
-    deferred_quorum: Option<DescribeQuorumResponse>,
+    /// The number is the time of its request, in milliseconds.
+    deferred_quorum: Option<(u64, DescribeQuorumResponse)>,
     /// Brokers that failed once since they answered last.
     suspect: BTreeSet<BrokerId>,
     /// Brokers that do not answer.

@@ -30,14 +30,13 @@ impl ClusterPoller {
         self.choose_metadata_source();
         if self.remote.metadata_source == Some(broker) {
             self.remote.controller_seen_ms = Some(now_ms);
-            self.remote.controller_asked_ms = Some(pending.at_ms);
         }
 
-        self.deferred_quorum = self.remote.lacks_controller().then(|| response.clone());
+        self.deferred_quorum = self.remote.lacks_controller().then(|| (pending.at_ms, response.clone()));
         if self.deferred_quorum.is_some() {
             self.last_sent_ms.remove(&AttachedClusterPollKind::Metadata);
         } else {
-            self.remote.on_describe_quorum(now_ms, wall_ms(), response);
+            self.remote.on_describe_quorum(pending.at_ms, now_ms, wall_ms(), response);
         }
     }
 
@@ -91,8 +90,8 @@ impl ClusterPoller {
             self.forget_brokers_without_registry(now_ms);
             self.last_sent_ms.insert(AttachedClusterPollKind::Metadata, now_ms);
         }
-        if let Some(quorum) = self.deferred_quorum.take_if(|_| is_full) {
-            self.remote.on_describe_quorum(now_ms, wall_ms(), &quorum);
+        if let Some((sent_ms, quorum)) = self.deferred_quorum.take_if(|_| is_full) {
+            self.remote.on_describe_quorum(sent_ms, now_ms, wall_ms(), &quorum);
         }
         if Arc::ptr_eq(&before, &self.remote.image) {
             return;

@@ -113,8 +113,6 @@ pub(super) struct PolledClusterState {
     pub(super) quorum: Option<PolledQuorum>,
     /// When a broker last returned an answer of the controller. It may have been cut off since, and then its metadata is old.
     pub(super) controller_seen_ms: Option<u64>,
-    /// When the request for that answer was sent. A delayed answer may describe that moment.
-    pub(super) controller_asked_ms: Option<u64>,
     /// None of the brokers that answer reaches a controller.
     controller_outage: Option<ControllerOutage>,
     /// The brokers that do not answer.

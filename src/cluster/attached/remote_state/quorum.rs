@@ -48,6 +48,9 @@ pub(crate) struct PolledQuorum {
     /// The leader, which is the active controller; `None`: there is none.
     pub(crate) leader: Option<BrokerId>,
     pub(crate) epoch: i32,
+    /// No later leader was elected before this time, in milliseconds. A deposed leader still answers, so it is the time when a
+    /// majority last fetched from this one.
+    pub(crate) confirmed_ms: Option<u64>,
     high_watermark: i64,
     /// Voters and observers.
     pub(crate) members: BTreeMap<BrokerId, PolledQuorumMember>,
@@ -104,8 +107,14 @@ impl PolledClusterState {
         }
     }
 
-    /// Stores the quorum, received at `now_ms` (`wall_ms` on the wall clock).
-    pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
+    /// Stores the quorum, requested at `sent_ms` and received at `now_ms` (`wall_ms` on the wall clock).
+    pub(crate) fn on_describe_quorum(
+        &mut self,
+        sent_ms: u64,
+        now_ms: u64,
+        wall_ms: i64,
+        response: &DescribeQuorumResponse,
+    ) {
         let hint = "Describe on the cluster shows it";
         self.controller_outage = None;
         if !self.check_success_with_acl(
@@ -143,8 +152,13 @@ impl PolledClusterState {
         let members =
             all.filter_map(|(replica, is_voter)| Some((to_broker_id(replica.replica_id)?, member(replica, is_voter))));
 
+        let mut fetch_times = Vec::from_iter(part.current_voters.iter().map(|voter| voter.last_fetch_timestamp));
+        fetch_times.sort_unstable_by_key(|at_ms| std::cmp::Reverse(*at_ms));
+        let majority_ms = fetch_times.get(fetch_times.len() / 2).filter(|at_ms| **at_ms >= 0);
+
         self.quorum = Some(PolledQuorum {
             leader,
+            confirmed_ms: majority_ms.map(|at_ms| sent_ms.saturating_sub(newest_ms.abs_diff(*at_ms))),
             epoch: part.leader_epoch,
             high_watermark: part.high_watermark,
             members: members.collect(),

@@ -5,8 +5,12 @@ use super::{
     ClusterCommandHost, CommandError, CommandResult, brokers_json, check_brokers_exist, format_done_on, lifecycle,
     resolve_partition,
 };
+use kafkarium_base::format::format_duration;
+use kafkarium_command::LinkFaultCommand;
 use kafkarium_command::client_faults::ClientFaultCommand;
+use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_command::{BrokerSelector, CertCommand, Command, ConsumeCommand, PartitionArg, Reply};
+use kafkarium_faults::CLIENTS;
 use kafkarium_faults::{Fault, FaultCategory, FaultChange, FaultEdit, FaultId, FaultTarget};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::commands::{ConsumerControlAction, consumer_fault_reply, format_unknown_consumer};
@@ -141,7 +145,7 @@ fn category_of_new_fault(edit: &FaultEdit) -> Option<FaultCategory> {
 }
 
 /// The reply to a command that has made these edits.
-pub(super) fn edit_reply(host: &impl ClusterCommandHost, command: &Command, edits: &[FaultEdit]) -> Reply {
+pub(super) fn edit_reply(host: &mut impl ClusterCommandHost, command: &Command, edits: &[FaultEdit]) -> Reply {
     match command {
         Command::Disk(_) | Command::Clock(_) | Command::Cert(_) => {
             let ids: Vec<BrokerId> = edits.iter().flat_map(|edit| edit.target().brokers()).collect();
@@ -152,8 +156,31 @@ pub(super) fn edit_reply(host: &impl ClusterCommandHost, command: &Command, edit
         }
         Command::Consume(command) => consumer_fault_reply(command),
         Command::ClientFault(_) | Command::Drop(_) => Reply::success(format!("`{command}` is set.")),
+        Command::Link(link @ LinkFaultCommand::Delay { .. }) => {
+            let warning = round_trip_warning(host, &link.link_selector().directed_links()).unwrap_or_default();
+            Reply::success(format!("`{command}` is done.{warning}"))
+        }
         _ => Reply::success(format!("`{command}` is done.")),
     }
+}
+
+/// A sentence if the requests of the quorum time out on one of these links. Our timeouts are shorter than Kafka's by default.
+fn round_trip_warning(host: &mut impl ClusterCommandHost, links: &[(BrokerId, BrokerId)]) -> Option<String> {
+    let between_nodes = links.iter().filter(|(from, to)| *from != CLIENTS && *to != CLIENTS);
+    let round_trip = host.with_faults(|faults| {
+        let longest_delay = |link| faults.link_faults(link).delay + faults.link_faults(link).jitter;
+        between_nodes.map(|&(from, to)| longest_delay((from, to)) + longest_delay((to, from))).max()
+    })?;
+
+    let round_trip_ms = u64::try_from(round_trip.as_millis()).unwrap_or(u64::MAX);
+    let timeout_ms = host.quorum_request_timeout_ms();
+    (round_trip_ms >= timeout_ms).then(|| {
+        let timeout = format_with_kafka_default(timeout_ms, kafka_default_config().quorum_request_timeout_ms);
+        format!(
+            " The quorum cannot use this link: a round trip takes up to {}, and its requests time out (controller.quorum.request.timeout.ms: {timeout}).",
+            format_duration(round_trip_ms)
+        )
+    })
 }
 
 /// Executes `disk corrupt`.

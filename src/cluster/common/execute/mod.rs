@@ -141,6 +141,8 @@ pub trait ClusterCommandHost {
     /// The brokers and the dedicated controllers.
     fn node_ids(&mut self) -> Vec<BrokerId>;
     fn is_dedicated_controller(&self, id: BrokerId) -> bool;
+    /// `controller.quorum.request.timeout.ms`.
+    fn quorum_request_timeout_ms(&self) -> u64;
     /// Every node with its state and counts, by id.
     fn list_nodes(&mut self) -> Vec<BrokerListCommandRow>;
 

@@ -79,7 +79,7 @@ fn edge_row(label: String, access: &str, edge: &PipelineEdge) -> Vec<String> {
         topic,
         format_number(edge.records_per_s),
         format_number(edge.bytes_per_s),
-        format_number(edge.waits),
+        format_number(edge.waits.current()),
         age,
     ]
 }

@@ -136,7 +136,7 @@ fn record_age_ms(pipelines: &PipelineGraph, application: &PipelineApplication) -
     // The time in which the topic gets as many records as the lag has.
     let lag_ms_of = |edge: &PipelineEdge| {
         let topic = pipelines.topics.iter().find(|topic| topic.name == edge.topic)?;
-        (edge.waits? * 1_000).checked_div(topic.records_per_s)
+        (edge.waits.current()? * 1_000).checked_div(topic.records_per_s)
     };
     let lag_ms = application.reads.iter().filter(|edge| !edge.own).filter_map(lag_ms_of).max().unwrap_or(0);
     i64::try_from(lag_ms).unwrap_or(0)
@@ -356,7 +356,7 @@ mod tests {
     #[test]
     fn a_lagging_application_shows_the_records_it_has_read() {
         let mut sink = application(&["orders"], &[]);
-        sink.reads[0].waits = Some(500);
+        sink.reads[0].waits = kafkarium_view::Measured::Current(500);
         let orders = PipelineTopic { name: Arc::from("orders"), records_per_s: 100, ..PipelineTopic::default() };
         let observed = PipelineGraph { topics: vec![orders], ..PipelineGraph::default() };
         let found =

@@ -121,7 +121,7 @@ pub(super) fn undo_fault(host: &mut impl ClusterCommandHost, undo: &Command, wor
 }
 
 /// The reply has the JSON of the reverted command.
-fn undone_reply(host: &impl ClusterCommandHost, command: &Command) -> Reply {
+fn undone_reply(host: &mut impl ClusterCommandHost, command: &Command) -> Reply {
     let mut reply = edit_reply(host, command, &fault_edits(command).unwrap_or_default());
     if let Reply::Done { text, .. } = &mut reply {
         *text = format!("`{command}` is undone.");

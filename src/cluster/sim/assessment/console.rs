@@ -4,10 +4,11 @@ use super::truth::Truth;
 use crate::run::observer_feed::SimObserver;
 use crate::world::World;
 use kafkarium_base::prng::Prng;
+use kafkarium_command::Command;
 use kafkarium_view::assessment::Finding;
 use kafkarium_view::{
     ClusterView, ExplanationSubject, GroupsViewParameters, PartitionDetailRequest, PartitionName, PartitionRowOrder,
-    SceneLogCell, TopicsViewRequest, ViewRequest, ViewTimeMode,
+    PredictedCommandEffect, SceneLogCell, TopicsViewRequest, ViewRequest, ViewTimeMode,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,6 +36,9 @@ pub trait AssessedConsole {
     fn on_step(&mut self, world: &mut World);
 
     fn view(&mut self, world: &World, request: &ViewRequest) -> ClusterView;
+
+    /// The preview of a command, by the observations of the last view.
+    fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect>;
 
     /// The findings of `status --why`, if the command uses this console's observations.
     fn status_findings(&self) -> Vec<Finding> {
@@ -69,6 +73,10 @@ impl AssessedConsole for HostedConsole {
         self.0.observer.view(request)
     }
 
+    fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
+        self.0.observer.predict_effect(command)
+    }
+
     fn status_findings(&self) -> Vec<Finding> {
         self.0.observer.diagnosis_report().findings
     }
@@ -87,6 +95,8 @@ pub struct ConsoleOutput {
     pub status_findings: Vec<Finding>,
     /// Empty unless the scene is on the screen.
     pub scene: Vec<SceneLogCell>,
+    /// The effect of a command that the user is about to run.
+    pub preview: Option<PredictedCommandEffect>,
 }
 
 /// A user who changes screens and selections at random. What a console shows depends on what it has shown before.

@@ -52,7 +52,9 @@ impl Judge<'_> {
             Problem::NoResponse | Problem::NoBroker { .. } => self.had_no_broker(),
             // The rules of the simulator end a run that breaks one, so only a planted bug gets this far.
             Problem::RuleBroken(_) => self.world.nodes.values().any(|node| node.disk.mutant.is_some()),
-            Problem::RecordsLost(lost) => (1..=*self.history.lost_records(self.world).end()).contains(&lost.count),
+            Problem::RecordsLost(lost) => {
+                (1..=*self.history.lost_records(self.world).end()).contains(&lost.count.value().unwrap_or(0))
+            }
             Problem::DiskLoss(loss) => self.is_true_disk_loss(loss),
             Problem::UncleanElection(election) => self.is_true_unclean_election(election, finding.is_certain),
             Problem::NoController { election, .. } if finding.is_certain => {
@@ -61,6 +63,7 @@ impl Judge<'_> {
                 lately.any(|truth| truth.controller.is_none() || is_cut_off && !truth.has_working_quorum())
             }
             Problem::NoController { .. } => lately.any(may_get_no_answer_from_controller),
+            Problem::ControllerCannotCommit(_) => lately.any(|truth| !truth.has_working_quorum()),
             Problem::NodeDown { node, state, .. } => {
                 let is_up = matches!(state, BrokerState::Running | BrokerState::Starting | BrokerState::Fenced);
                 !is_up && self.was_in_state(lately, node.id, state)
@@ -120,7 +123,7 @@ impl Judge<'_> {
                 *count > 0 && is_true_count(lately, *count, |_| true, moves, moves)
             }
             Problem::Diagnosed(diagnosis) => self.is_true_diagnosis(diagnosis),
-            Problem::GroupLag(lagging) => lagging.lag > 0 && self.is_true_cause_of_lag(lagging),
+            Problem::GroupLag(lagging) => lagging.lag.value() > Some(0) && self.is_true_cause_of_lag(lagging),
             Problem::GroupStuck(stuck) => self.is_true_stuck_group(stuck),
             Problem::CommitIntervalUnknown { group, records } => self.has_waiting_records(group, *records),
             // No simulated cluster denies a request, so only the quorum can be out of reach.

@@ -8,8 +8,8 @@ use super::truth::{GroupTruth, PartitionTruth, Truth};
 use kafkarium_engine::share::SHARE_TOPIC;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
-    CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow, GroupState,
-    PartitionName, RecordAge, STUCK_AFTER_MS, StuckGroup,
+    CommitBeyondLogEnd, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupRow, GroupState, Measured,
+    PartitionName, STUCK_AFTER_MS, StuckGroup,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -91,7 +91,7 @@ impl Judge<'_> {
         rows.into_iter().for_each(|row| self.judge_group_row(row));
         for summary in summaries {
             let name = &summary.row.name;
-            if let Some(age) = summary.age {
+            if let age @ (Measured::Current(_) | Measured::AtLeast(_) | Measured::AtMost(_)) = summary.age_ms {
                 self.check(
                     "age of a lag",
                     name,
@@ -117,11 +117,11 @@ impl Judge<'_> {
             }
         };
         // Without its members, the state is dimmed as the last known one.
-        let described = if row.members.is_some() { period } else { self.ever() };
+        let described = if row.members.value().is_some() { period } else { self.ever() };
         self.check("group state", name, row.state, described.any(|truth| truth.group_is(name, has_state)));
 
         // Beside the mark of a missing coordinator, the members are the last known ones.
-        if let Some(members) = row.members {
+        if let Some(members) = row.members.value() {
             let period = if row.state == GroupState::NoCoordinator { self.ever() } else { period };
             let count = |truth: &Truth| {
                 let group = truth.groups.get(name)?;
@@ -133,21 +133,23 @@ impl Judge<'_> {
             self.check("members of a group", name, members, is_true);
         }
 
-        self.require("missing lag of a group", name, row.lag.is_some(), |truth| truth.is_lag_observable(name));
-        if let Some(lag) = row.lag {
-            let is_true = match row.state {
-                // Beside the mark of a missing coordinator, the offsets are the last known ones.
-                GroupState::NoCoordinator => self.was_lag(self.ever(), name, lag),
-                _ if row.is_lag_lower_bound => self.lacked_high_watermark(name) && self.has_waiting_records(name, lag),
-                _ => self.was_lag(period, name, lag),
-            };
-            self.check("lag of a group", name, (lag, row.state, row.is_lag_lower_bound), is_true);
-        }
-        if let Some(stale) = row.stale_lag {
-            let measured_ms = self.now().at_ms.saturating_sub(stale.age_ms);
-            let then = self.history.period(measured_ms.saturating_sub(self.tolerances.value_ms), u64::MAX);
-            self.check("old lag of a group", name, stale, then.spans_lag(stale.records, |truth| truth.group_lag(name)));
-        }
+        let has_lag = matches!(row.lag, Measured::Current(_) | Measured::AtLeast(_));
+        self.require("missing lag of a group", name, has_lag, |truth| truth.is_lag_observable(name));
+        let is_true = match row.lag {
+            Measured::Old { value, age_ms } => {
+                let measured_ms = age_ms.map_or(0, |age_ms| self.now().at_ms.saturating_sub(age_ms));
+                let then = self.history.period(measured_ms.saturating_sub(self.tolerances.value_ms), u64::MAX);
+                then.spans_lag(value, |truth| truth.group_lag(name))
+            }
+            // Beside the mark of a missing coordinator, the offsets are the last known ones.
+            Measured::Current(lag) | Measured::AtLeast(lag) if row.state == GroupState::NoCoordinator => {
+                self.was_lag(self.ever(), name, lag)
+            }
+            Measured::Current(lag) => self.was_lag(period, name, lag),
+            Measured::AtLeast(lag) => self.lacked_high_watermark(name) && self.has_waiting_records(name, lag),
+            Measured::AtMost(_) | Measured::Awaited | Measured::Unknown => return,
+        };
+        self.check("lag of a group", name, (row.lag, row.state), is_true);
     }
 
     fn was_lag(&self, period: Period<'_>, name: &str, lag: u64) -> bool {
@@ -206,18 +208,19 @@ impl Judge<'_> {
             if let Some(committed) = partition.committed {
                 self.check("committed offset", &subject, committed, period.spans(committed, position));
             }
-            if let Some(lag) = partition.lag() {
+            if let Some(lag) = partition.lag().value() {
+                let is_end_last_known = partition.end.current().is_none();
                 let bounds = |truth: &Truth| {
                     let end = truth.high_watermark(truth.partition_id(&partition.name)?)?;
                     // The end can be from a moment without a committed offset, or the last known one.
-                    let least_end = if partition.is_end_last_known { 0 } else { *end.start() };
+                    let least_end = if is_end_last_known { 0 } else { *end.start() };
                     Some(LagBounds {
                         position: position(truth).or_else(|| period.samples().find_map(position))?,
                         end: least_end..=*end.end(),
                     })
                 };
-                let has_true_mark = !partition.is_end_last_known
-                    || self.lacked_high_watermark_of(&partition.name, &self.broker_evidence());
+                let has_true_mark =
+                    !is_end_last_known || self.lacked_high_watermark_of(&partition.name, &self.broker_evidence());
                 self.check(
                     "lag of a group in a partition",
                     &subject,
@@ -225,7 +228,8 @@ impl Judge<'_> {
                     has_true_mark && period.spans_lag(lag, bounds),
                 );
             }
-            if let Some(age) = partition.age {
+            if partition.age_ms.value().is_some() {
+                let age = partition.age_ms;
                 let is_true = self.was_age(&detail.name, self.now().partition_id(&partition.name), age, is_old);
                 self.check("age of a lag in a partition", &subject, age, is_true);
             }
@@ -234,7 +238,7 @@ impl Judge<'_> {
 
     /// Whether the oldest record that a group has not committed was about this old, in one partition or in all. `is_old`: the console has
     /// marked the committed offsets as the last known ones.
-    fn was_age(&self, name: &str, only: Option<PartitionId>, shown: RecordAge, is_old: bool) -> bool {
+    fn was_age(&self, name: &str, only: Option<PartitionId>, shown: Measured, is_old: bool) -> bool {
         let period = if is_old { self.ever() } else { self.lately() };
         let bounds = |truth: &Truth| {
             let mut least_ms = 0;
@@ -257,12 +261,13 @@ impl Judge<'_> {
         };
 
         // An age is computed from a history, as a finding is.
-        let shown_ms = shown.ms().cast_signed();
+        let shown_ms = shown.value().unwrap_or(0).cast_signed();
         match shown {
-            RecordAge::Measured(_) => period.spans(shown_ms, bounds),
-            RecordAge::AtLeast(_) => period.samples().filter_map(bounds).any(|age_ms| *age_ms.end() >= shown_ms),
+            Measured::Awaited | Measured::Unknown => true,
+            Measured::Current(_) | Measured::Old { .. } => period.spans(shown_ms, bounds),
+            Measured::AtLeast(_) => period.samples().filter_map(bounds).any(|age_ms| *age_ms.end() >= shown_ms),
             // It bounds the records that the group has not fetched, so the group needs members that can fetch.
-            RecordAge::AtMost(_) => period.any(|truth| {
+            Measured::AtMost(_) => period.any(|truth| {
                 let can_fetch =
                     |group: &GroupTruth| group.assigned.iter().any(|id| truth.acting_leaders(*id).next().is_some());
                 truth.group_is(name, can_fetch)
@@ -272,19 +277,21 @@ impl Judge<'_> {
 
     /// Judges the numbers of a finding about a group that falls behind.
     pub(super) fn judge_lag_of_finding(&mut self, lagging: &GroupLagDiagnosis) {
-        let GroupLagDiagnosis { group, lag, is_last_known, .. } = lagging;
+        let GroupLagDiagnosis { group, lag: shown, age_ms, .. } = lagging;
+        let lag = shown.value().unwrap_or(0);
+        let is_last_known = shown.current().is_none();
         let is_true = match is_last_known {
             true => {
                 let has_reason = !self.tolerances.is_hosted
                     || self.lacked_coordinator(self.lately(), group)
                     || self.lacked_high_watermark(group);
-                has_reason && self.was_lag(self.ever(), group, *lag)
+                has_reason && self.was_lag(self.ever(), group, lag)
             }
-            false => self.was_lag(self.lately(), group, *lag),
+            false => self.was_lag(self.lately(), group, lag),
         };
-        self.check("lag in a finding", group, (lag, is_last_known), is_true);
-        if let Some(age) = lagging.age() {
-            self.check("age in a finding", group, age, self.was_age(group, None, age, *is_last_known));
+        self.check("lag in a finding", group, shown, is_true);
+        if age_ms.value().is_some() {
+            self.check("age in a finding", group, age_ms, self.was_age(group, None, *age_ms, is_last_known));
         }
     }
 

@@ -1,7 +1,7 @@
 //! Checks what a console shows of a seed against what the simulator knows: `kafkarium sim --assess`.
 //!
 //! The seed runs up to a random moment. Then its faults stay for longer than the tolerance, so that nothing can pass as late. Then
-//! links and disks heal, and each remedy is tried on a copy. At last every node starts, and the findings have to end. All the while
+//! links and disks heal, and each remedy is tried on a copy, and so are previews of further faults. At last every node starts, and the findings have to end. All the while
 //! a user changes screens and selections at random.
 //!
 //! Not here: the rules of the brokers (`check`). The tests are in `cluster/attached/assessment_tests`, which has both consoles.
@@ -13,6 +13,7 @@ mod history;
 mod judge;
 mod omissions;
 mod predictions;
+mod previews;
 mod replicas;
 mod scene;
 mod times;
@@ -48,6 +49,8 @@ const HOLD_FROM_MS: (u64, u64) = (2_000, 12_000);
 const SETTLE_MS: u64 = 2_500;
 /// How many predicted truncations of a run are tried. Each takes a copy of the cluster.
 const TRUNCATIONS_TRIED_MAX: usize = 4;
+/// How many random commands are previewed in one state of a run. Each one with a prediction takes a copy of the cluster.
+const PREVIEWS_PER_STATE: usize = 3;
 
 /// Judges the cluster's own console on a seed.
 pub fn assess_seed(options: SimOptions, scene_layout: SceneLayout) -> SimRunReport {
@@ -158,10 +161,16 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         self.world_mut().cancel_planned_faults();
         self.run_for(self.tolerances.finding_ms + SETTLE_MS);
 
+        // A client cannot tell a node behind a faulty link from one that is down.
+        if C::IS_HOSTED {
+            self.try_random_previews();
+        }
+
         // No console sees the links and the disk of a node that is down, so no remedy can name them.
         heal_all(self.world_mut());
         self.run_for(if C::IS_HOSTED { SETTLE_MS } else { self.tolerances.finding_ms });
         self.try_remedies();
+        self.try_random_previews();
 
         let ids: Vec<BrokerId> = self.timeline.world().nodes.keys().copied().collect();
         ids.into_iter().for_each(|id| bring_back(self.world_mut(), id));
@@ -211,6 +220,34 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         });
     }
 
+    fn try_random_previews(&mut self) {
+        let mut rng = Prng::new(self.timeline.world().seed() ^ self.history.now().at_ms).fork("previews");
+        for _ in 0..PREVIEWS_PER_STATE {
+            self.try_preview(&previews::choose_command(&mut rng, self.history.now()));
+        }
+    }
+
+    /// Tries what the console predicts for a command on a copy of the cluster.
+    ///
+    /// # Panics
+    /// If the command is invalid.
+    pub fn try_preview(&mut self, line: &str) {
+        let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+        let output = self.draw();
+        let Some(preview) = self.console.predict_effect(&command).filter(|preview| !preview.outcomes.is_empty()) else {
+            return;
+        };
+
+        let trial = previews::run_on_copy(self.timeline.run_mut(), line);
+        self.check_variants(&ConsoleOutput { preview: Some(preview), ..output }, |variant, _, history, _, output| {
+            let Some(preview) = &output.preview else { return };
+            let wrong =
+                preview.outcomes.iter().find(|outcome| !previews::has_come_true(outcome, history.now(), trial.now()));
+            let describe = wrong.map(|outcome| move || format!("{line}: {} {outcome:?}", preview.text));
+            variant.verdicts.record(PREDICTION_COMES_TRUE, "preview", history.now().at_ms, describe);
+        });
+    }
+
     /// Requires that the findings count every lost record. Every partition needs its leader for that.
     pub fn require_lost_records(&mut self) {
         self.for_each_variant(|variant, run, history, tolerances, output| {
@@ -252,11 +289,8 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
     fn observe(&mut self, outcome: &SimStepOutcome, takes_sample: bool) {
         let world = &mut self.timeline.run_mut().world;
         let progress = outcome.events.iter().filter(|event| !event.kind.is_state_change());
-        for event in world.observed_events.iter().flatten().chain(progress) {
-            // The clock of a broker can drift. The events of a command have no step here, so their own time is converted.
-            let at = if outcome.events.is_empty() { world.time_of_event(event) } else { world.now };
-            self.history.on_event(at.as_millis(), event);
-        }
+        world.observed_events.iter().flatten().for_each(|event| self.history.on_event(event.at.as_millis(), event));
+        progress.for_each(|event| self.history.on_event(world.now.as_millis(), event));
         if takes_sample {
             self.history.sample(world, C::IS_HOSTED);
         }
@@ -269,22 +303,40 @@ impl<C: AssessedConsole> ConsoleAssessment<C> {
         &mut self,
         check: impl Fn(&mut ConsoleVariant, &SimRun, &RunHistory, Tolerances, &ConsoleOutput),
     ) {
+        let output = self.draw();
+        self.check_variants(&output, check);
+    }
+
+    fn draw(&mut self) -> ConsoleOutput {
         let run = &*self.timeline.run_mut();
         let request = self.user.request.clone();
         let view = self.console.view(&run.world, &request);
         let (columns, rows) = self.user.scene_size;
         let scene = request.scene.as_ref().map(|name| (self.scene_layout)(&view, name, columns, rows));
         let status_findings = if self.user.asks_for_status() { self.console.status_findings() } else { Vec::new() };
-        let output =
-            ConsoleOutput { findings: assess(&view), status_findings, scene: scene.unwrap_or_default(), request, view };
+        ConsoleOutput {
+            findings: assess(&view),
+            status_findings,
+            scene: scene.unwrap_or_default(),
+            preview: None,
+            request,
+            view,
+        }
+    }
 
+    fn check_variants(
+        &mut self,
+        output: &ConsoleOutput,
+        check: impl Fn(&mut ConsoleVariant, &SimRun, &RunHistory, Tolerances, &ConsoleOutput),
+    ) {
+        let run = &*self.timeline.run_mut();
         for variant in &mut self.variants {
             let planted = variant.bug.map(|bug| {
                 let mut planted = output.clone();
                 (bug.apply)(&mut planted);
                 planted
             });
-            check(variant, run, &self.history, self.tolerances, planted.as_ref().unwrap_or(&output));
+            check(variant, run, &self.history, self.tolerances, planted.as_ref().unwrap_or(output));
         }
         self.variants.retain(|variant| !variant.has_found_bug());
     }
@@ -313,7 +365,7 @@ fn changes_truth(event: &EventKind) -> bool {
         event,
         EventKind::QuorumRole { .. }
             | EventKind::ShutdownBegan
-            | EventKind::LeaderElected { .. }
+            | EventKind::MetadataCommitted { .. }
             | EventKind::BecameLeader { .. }
             | EventKind::BecameFollower { .. }
             | EventKind::Truncated { .. }

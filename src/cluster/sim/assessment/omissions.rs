@@ -204,8 +204,10 @@ impl Judge<'_> {
 
     /// Requires that every lost record is counted whose acknowledgement a client has received.
     pub(super) fn require_lost_records(&mut self, findings: &[Finding]) {
-        let count = |finding: &Finding| if let Problem::RecordsLost(lost) = &finding.problem { lost.count } else { 0 };
-        let shown: u64 = findings.iter().map(count).sum();
+        let count = |finding: &Finding| {
+            if let Problem::RecordsLost(lost) = &finding.problem { lost.count.value() } else { None }
+        };
+        let shown: u64 = findings.iter().filter_map(count).sum();
         let least = *self.history.lost_records(self.world).start();
         if self.tolerances.is_hosted && shown < least {
             let describe = || format!("{least} acknowledged records are lost, and the findings have {shown}");

@@ -24,7 +24,7 @@ pub(super) struct PredictedTruncation {
 }
 
 /// A copy of a run in which no further fault happens.
-fn copy_of(run: &SimRun) -> SimTimeline {
+pub(super) fn copy_of(run: &SimRun) -> SimTimeline {
     let mut copy = run.clone().into_interactive();
     copy.world.cancel_planned_faults();
     copy.world.observed_events = None;

@@ -139,7 +139,7 @@ impl Judge<'_> {
             Kind::ControllerLost if is_hosted => then.any(|truth| !truth.has_working_quorum()),
             Kind::ControllerLost => then.any(may_get_no_answer_from_controller),
             Kind::HighWatermarkStalled => self.had_stall(shown),
-            // A decision of the controller has two times: its own, and that of its commit.
+            // A client sees a decision of the controller only in the metadata.
             Kind::LeaderElected | Kind::LeaderLost | Kind::Fenced | Kind::IsrShrunk | Kind::IsrExpanded => {
                 self.has_event(shown) || self.has_commit(shown)
             }

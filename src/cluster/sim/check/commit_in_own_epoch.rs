@@ -10,7 +10,7 @@ use kafkarium_protocol::ids::LogId;
 pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
-        let EventKind::MetadataCommitted { offset } = event.kind else { continue };
+        let EventKind::MetadataCommitted { offset, .. } = event.kind else { continue };
         let node = &world.nodes[&id];
         let (Some(broker), Some(log)) = (&node.broker, node.disk.log(LogId::METADATA)) else { continue };
         let Some(last) = log.batches.get(log.batch_index(offset - 1)) else { continue };

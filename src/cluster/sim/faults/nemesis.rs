@@ -116,7 +116,7 @@ impl Nemesis {
                     injector.schedule_with_recovery(at_us, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
                 }
                 EventKind::Appended { partition, .. } => self.on_append(world, plan, broker, partition),
-                EventKind::MetadataCommitted { offset } => {
+                EventKind::MetadataCommitted { offset, .. } => {
                     let Some(rng) = &mut self.vote_loss else { continue };
                     let mut injector = FaultInjector { rng, world, plan, until: self.until };
                     if inject_vote_loss(&mut injector, broker, offset) {

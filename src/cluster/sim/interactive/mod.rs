@@ -599,9 +599,7 @@ impl ConsoleBackend for InteractiveSim {
                 wire.breaks = self.breakpoints.iter().copied().collect();
             }
         }
-        if let (Some(link), Some(ring)) =
-            (view.link_faults.as_mut().and_then(|faults| faults.link.as_mut()), &self.timeline.world().wire)
-        {
+        if let (Some(link), Some(ring)) = (&mut view.link, &self.timeline.world().wire) {
             link.traffic = Some(ring.link_traffic(link.ends, self.timeline.now()));
         }
         if let Some(topic) = &mut view.scene {

@@ -84,13 +84,12 @@ impl SimObserver {
 
     /// Processes new events.
     pub(crate) fn process_new_events(&mut self, world: &mut World) {
-        let mut events = world.observed_events.as_mut().map(std::mem::take).unwrap_or_default();
+        let events = world.observed_events.as_mut().map(std::mem::take).unwrap_or_default();
         let is_due = world.now >= self.next_snapshot;
         let has_new_faults = world.faults.revision() != self.fault_revision;
         if events.is_empty() && !is_due && !has_new_faults && !self.has_process_changed(world) {
             return;
         }
-        events.iter_mut().for_each(|event| event.at = world.time_of_event(event));
         self.update_time(world);
         if has_new_faults {
             self.update_faults(world);

@@ -5,7 +5,7 @@
 
 use super::World;
 use kafkarium_base::time::{Instant, WallTime};
-use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshot};
+use kafkarium_engine::observe::BrokerSnapshot;
 use kafkarium_protocol::ids::BrokerId;
 
 /// Wall time at the start of every simulation, in milliseconds: some day in 2026.
@@ -50,11 +50,6 @@ impl DriftingClock {
 }
 
 impl World {
-    /// The time of a broker's event by the simulation's clock.
-    pub(crate) fn time_of_event(&self, event: &BrokerEvent) -> Instant {
-        self.nodes.get(&event.id.broker).map_or(event.at, |node| node.clock.to_sim_time(event.at).min(self.now))
-    }
-
     /// Converts the times in a broker's snapshot to the simulation's clock, so that a drift does not look like a slow link.
     pub(crate) fn remove_clock_drift(&self, snapshot: &mut BrokerSnapshot) {
         let convert = |id: BrokerId, time_ms: &mut u64| {

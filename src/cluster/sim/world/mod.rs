@@ -33,6 +33,7 @@ use kafkarium_base::prng::Prng;
 use kafkarium_base::time::Instant;
 use kafkarium_command::Acks;
 use kafkarium_engine::broker::Broker;
+use kafkarium_engine::committed_events::CommittedEventFilter;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, WriteAndEventSequences};
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
@@ -190,6 +191,7 @@ pub struct World {
     last_admin_request: u64,
     /// Events that the observer has not processed yet; `None` without an observer.
     pub observed_events: Option<Vec<BrokerEvent>>,
+    committed_events: CommittedEventFilter,
     /// The newest messages; `None` without an observer.
     pub wire: Option<kafkarium_observer::messages::MessageCaptureRing>,
     /// What clients write and read.
@@ -247,6 +249,7 @@ impl World {
             storm_at: None,
             last_admin_request: 0,
             observed_events: None,
+            committed_events: CommittedEventFilter::default(),
             wire: None,
             traffic: traffic::SimClientTrafficCounter::default(),
             quotas: quotas::SimQuotaState::default(),
@@ -480,8 +483,10 @@ impl World {
                     self.trace.add_event(self.now, id, &event.kind);
                     self.audit_event(id, &event.kind);
                     has_failed |= matches!(event.kind, EventKind::StorageFailed { .. });
-                    if let Some(observed) = self.observed_events.as_mut().filter(|_| event.kind.is_state_change()) {
-                        observed.push(event.clone());
+                    if let Some(observed) = &mut self.observed_events {
+                        // The clock of a broker can drift, so the event gets the simulator's time.
+                        self.committed_events
+                            .accept(BrokerEvent { at: self.now, ..event.clone() }, |event| observed.push(event));
                     }
                     outcome.events.push(event);
                 }

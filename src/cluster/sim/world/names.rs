@@ -27,6 +27,7 @@ pub(super) fn event_counter_name(kind: &EventKind) -> &'static str {
         EventKind::QuorumRole { .. } => "quorum role changes",
         EventKind::Voted { .. } => "votes",
         EventKind::MetadataCommitted { .. } => "metadata commits",
+        EventKind::DecisionAppended { .. } => "controller decisions",
         EventKind::SnapshotWritten { .. } => "snapshots written",
         EventKind::SnapshotLoaded { .. } => "snapshots loaded",
         EventKind::VotersChanged { .. } => "voter changes",

@@ -125,7 +125,10 @@ fn a_member_that_joins_or_leaves_starts_a_rebalance() {
     let mut cluster = Cluster::new();
     let (a, b) = cluster.join_two_members();
     let third = cluster.join(3, "", |_| {});
-    assert_eq!(cluster.describe().group_state.as_str(), "PreparingRebalance");
+    let described = cluster.describe();
+    assert_eq!(described.group_state.as_str(), "PreparingRebalance");
+    let member = described.members.iter().find(|member| *member.member_id == *a).expect("the first member");
+    assert_eq!((&*member.member_assignment, member.member_metadata.len()), (&b"first"[..], 0));
     assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::RebalanceInProgress);
     let a_joins = cluster.join(3, &a, |_| {});
     assert!(cluster.responses.is_empty(), "b has not joined yet");

@@ -1,8 +1,9 @@
 //! Tests recovery with valid, missing and invalid checkpoints, and after data loss.
 
 use super::*;
-use crate::io::LogStore;
+use crate::io::{Effect, LogStore};
 use crate::log::testing::{LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
+use crate::observe::{BrokerEvent, EventKind};
 use crate::testing::MemoryStore;
 use std::cell::Cell;
 
@@ -198,4 +199,26 @@ fn a_truncation_below_all_checkpoints_rebuilds_from_the_headers() {
     assert_eq!(fresh.recovered().epochs, fixture.log.epochs);
     assert_eq!(fixture.harness.store.log_summaries()[0].log, LOG);
     fixture.append(9, plain_batch(1)).expect("appended");
+}
+
+#[test]
+fn a_duplicate_that_kafka_forgets_in_a_restart_is_reported() {
+    let mut fixture = TestLog::new();
+    let mut is_reported = |restarts: bool, sequence: i32| {
+        if restarts {
+            fixture.restart();
+        }
+        fixture.harness.take_effects();
+        let appended = fixture.append(1, idempotent_batch(4, 0, sequence, 1)).expect("new or a duplicate");
+        assert_eq!(appended.first_offset, i64::from(sequence));
+        fixture
+            .harness
+            .take_effects()
+            .iter()
+            .any(|effect| matches!(effect, Effect::Emit(BrokerEvent { kind: EventKind::KafkaDiffers { .. }, .. })))
+    };
+
+    assert_eq!([0, 1, 0].map(|sequence| is_reported(false, sequence)), [false; 3]);
+    assert!(!is_reported(true, 1), "Kafka remembers the last batch");
+    assert!(is_reported(true, 0));
 }

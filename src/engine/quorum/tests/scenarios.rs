@@ -253,7 +253,7 @@ fn records_of_earlier_epochs_are_committed_only_with_one_of_the_leaders_own() {
     world.run_until(SECOND, "it leads again", |world| world.leader() == Some(leader));
     // A response holds one batch, so that a majority had the old record before it had the one that starts the epoch.
     assert!(world.quorum(leader).high_watermark() > end);
-    assert!(!has_event(&world, leader, |e| matches!(e, EventKind::MetadataCommitted { offset } if *offset <= end)));
+    assert!(!has_event(&world, leader, |e| matches!(e, EventKind::MetadataCommitted { offset, .. } if *offset <= end)));
 }
 
 #[test]

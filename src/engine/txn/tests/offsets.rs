@@ -201,3 +201,29 @@ fn a_topic_recreated_without_a_coordinator_has_none_of_the_old_offsets() {
     world.advance(500);
     assert_eq!(world.fetch_offset(false), Ok(-1));
 }
+
+#[test]
+fn a_commit_below_min_isr_fails_and_takes_effect_when_a_replica_returns() {
+    let mut world = World::with_config(3, |config| config.min_insync_replicas = 3);
+    let coordinator = world.group_coordinator();
+    let follower = coordinator % 3 + 1;
+    world.advance(500);
+    world.kill(follower);
+    world.advance(3_000);
+
+    let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(7);
+    let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
+        .with_partitions(vec![partition]);
+    let commit = m::OffsetCommitRequest::default()
+        .with_group_id(m::GroupId(to_str_bytes(GROUP)))
+        .with_generation_id_or_member_epoch(-1)
+        .with_topics(vec![topic]);
+    let response = call!(world => coordinator, OffsetCommit, 8, commit);
+    assert_eq!(error(response.topics[0].partitions[0].error_code), ErrorCode::CoordinatorNotAvailable);
+    assert_eq!(world.fetch_offset(false), Ok(-1));
+
+    world.start(follower);
+    world.advance(3_000);
+    assert_eq!(world.fetch_offset(false), Ok(7));
+}

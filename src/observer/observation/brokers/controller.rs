@@ -7,7 +7,7 @@ use super::super::timeline::{HostEventDescription, ObservedTimeline};
 use super::quorum::ObservedQuorumHistory;
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::TimelineEventKind;
+use kafkarium_view::{CommitStall, TimelineEventKind};
 
 /// The leader of the metadata quorum, and the quorum's history.
 #[derive(Debug, Clone, Default)]
@@ -59,7 +59,16 @@ impl ObservedController {
 
     /// Whether the time of a fencing can be predicted. An attached cluster does not report when heartbeats arrived.
     pub(crate) fn can_predict_fencing(&self, is_attached: bool) -> bool {
-        self.active.is_some() && !is_attached
+        self.active.is_some() && !is_attached && self.commit_stall(is_attached).is_none()
+    }
+
+    /// The active controller, if it cannot commit. An attached console has no report of it that is known to be current.
+    pub(crate) fn commit_stall(&self, is_attached: bool) -> Option<CommitStall> {
+        if is_attached {
+            return None;
+        }
+        let controller = self.active?;
+        Some(CommitStall { controller, since_ms: self.history.commit_stalled_since_ms(controller)? })
     }
 
     /// Sets the node that leads the quorum by its own report.

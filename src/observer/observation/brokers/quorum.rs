@@ -18,6 +18,20 @@ use std::sync::Arc;
 const RECORDS_MAX: usize = 64;
 /// How many terms are kept.
 const TERMS_MAX: usize = 64;
+/// A controller cannot commit if its records have waited this long for a majority, in milliseconds.
+const COMMIT_TIMEOUT_MS: u64 = 2_000;
+
+/// Records that a leader of the quorum has above its high watermark.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+struct UncommittedRecords {
+    leader: BrokerId,
+    epoch: i32,
+    high_watermark: i64,
+    /// The first report with this high watermark.
+    since_ms: u64,
+    /// A report after [`COMMIT_TIMEOUT_MS`] still had it.
+    is_overdue: bool,
+}
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct ObservedMetadataRecord {
@@ -40,6 +54,8 @@ pub(crate) struct ObservedQuorumHistory {
     elected: Option<CausalEventId>,
     /// The last reported voters.
     voters: Vec<BrokerId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    uncommitted: Option<UncommittedRecords>,
 }
 
 impl ObservedQuorumHistory {
@@ -85,9 +101,35 @@ impl ObservedQuorumHistory {
 
         if quorum.role == QuorumRole::Leader {
             self.start_term(snapshot.broker, quorum.epoch, at_ms);
+            self.track_commits(snapshot.broker, quorum, at_ms);
         } else {
             self.end_term(snapshot.broker, at_ms);
         }
+    }
+
+    /// Notes how long the high watermark of the newest leader has stayed below its log end.
+    fn track_commits(&mut self, leader: BrokerId, quorum: &QuorumNodeStatus, at_ms: u64) {
+        let QuorumNodeStatus { epoch, high_watermark, log_end, .. } = *quorum;
+        if self.terms.last().is_some_and(|term| term.epoch > epoch) {
+            return;
+        }
+
+        let same = self.uncommitted.filter(|known| (known.epoch, known.high_watermark) == (epoch, high_watermark));
+        let since_ms = same.map_or(at_ms, |known| known.since_ms);
+        let is_overdue = at_ms >= since_ms + COMMIT_TIMEOUT_MS;
+        self.uncommitted = (log_end > high_watermark).then_some(UncommittedRecords {
+            leader,
+            epoch,
+            high_watermark,
+            since_ms,
+            is_overdue,
+        });
+    }
+
+    /// Since when a leader has records that it does not commit, if that is too long.
+    pub(crate) fn commit_stalled_since_ms(&self, leader: BrokerId) -> Option<u64> {
+        let uncommitted = self.uncommitted?;
+        (uncommitted.leader == leader && uncommitted.is_overdue).then_some(uncommitted.since_ms)
     }
 
     /// Applies the metadata records that a broker reports.

@@ -10,7 +10,6 @@ mod problems;
 mod reader;
 pub mod shares;
 
-pub use reader::AttachedGroupLag;
 pub(super) use reader::ClientReader;
 
 use crate::client_errors::ClientErrorLog;

@@ -10,19 +10,9 @@ use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_view::{
-    ClusterTime, GroupsScreenData, GroupsViewParameters, PartitionCommittedOffsetsView, PartitionName,
+    ClusterTime, GroupsScreenData, GroupsViewParameters, Measured, PartitionCommittedOffsetsView, PartitionName,
 };
 use std::sync::Arc;
-
-/// The lag of a group in an attached cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AttachedGroupLag {
-    /// No committed offset is known.
-    None,
-    /// A broker has still to report the end of a partition.
-    Pending,
-    Records(u64),
-}
 
 /// Combines groups and clients with the partitions that they use.
 pub(crate) struct ClientReader<'a> {
@@ -83,9 +73,9 @@ impl<'a> ClientReader<'a> {
     }
 
     /// The lag of a group. It is only known if its offsets are recent, and the end of every partition is known.
-    pub(crate) fn group_lag(&self, group: &str) -> AttachedGroupLag {
+    pub(crate) fn group_lag(&self, group: &str) -> Measured {
         if self.groups.has_stale_offsets(group, self.time.at_ms) {
-            return AttachedGroupLag::Pending;
+            return self.groups.old_lag(group, self.time.at_ms);
         }
 
         // Only a partition with a leader will get an end.
@@ -95,20 +85,21 @@ impl<'a> ClientReader<'a> {
         };
         let mut topics = self.groups.committed_offsets(group).into_iter().flatten();
         if topics.any(|(topic, offsets)| offsets.keys().any(|number| awaits_end(topic, *number))) {
-            return AttachedGroupLag::Pending;
+            return Measured::Awaited;
         }
 
         let end = |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
         let stats = self.groups.predicate_stats(group, &self.group_lookups(), end);
         let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
-        lag.map_or(AttachedGroupLag::None, AttachedGroupLag::Records)
+        let has_last_known_end = self.groups.has_last_known_lag(group, &self.group_lookups());
+        lag.map_or(Measured::Unknown, if has_last_known_end { Measured::AtLeast } else { Measured::Current })
     }
 
     /// Fills in the lags of the topics in view, and their numbers of records if `counts_records`.
     pub(crate) fn add_records_and_lags(&self, rows: &mut [kafkarium_view::TopicRow], counts_records: bool) {
         let lags = self.groups.worst_lags(rows.iter().map(|row| &row.name), self.time.at_ms);
         for row in rows {
-            row.lag = lags.get(&row.name).copied().flatten();
+            row.lag = lags.get(&row.name).copied().unwrap_or_default();
             if counts_records {
                 row.records = self.partitions.names_in_topic(&row.name).map(|name| self.record_count(name)).sum();
             }

@@ -11,6 +11,7 @@ use kafkarium_base::groups::{ShareRecordRange, ShareRecordState};
 use kafkarium_command::predicate::ShareRecordCounts;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_view::Measured;
 use kafkarium_view::{GroupPartitionView, GroupsScreenData, PartitionName, SharePartitionView};
 use std::collections::BTreeMap;
 
@@ -113,11 +114,10 @@ fn empty_partition_view(name: PartitionName) -> GroupPartitionView {
     GroupPartitionView {
         name,
         committed: None,
-        end: None,
-        is_end_last_known: false,
+        end: Measured::Unknown,
         owner: None,
         follower: None,
-        age: None,
+        age_ms: Measured::Unknown,
         stalled_ms: 0,
         lag_history: Vec::new(),
     }

@@ -11,7 +11,7 @@ use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
     BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupLagTrend,
-    GroupState, GroupSummaries, GroupsScreenData, RecordAge, STUCK_AFTER_MS, shorten_member_ids,
+    GroupState, GroupSummaries, GroupsScreenData, Measured, STUCK_AFTER_MS, shorten_member_ids,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -113,13 +113,13 @@ impl Diagnoser<'_> {
         }
 
         // Between two rare commits, only the fetches show how far a group is. A throttled consumer commits rarely too.
-        for group in groups.rows.iter_mut().filter(|group| group.age.map(RecordAge::ms) > Some(COMMIT_DELAY_MS)) {
+        for group in groups.rows.iter_mut().filter(|group| group.age_ms.value() > Some(COMMIT_DELAY_MS)) {
             if !matches!(group.trend, GroupLagTrend::KeepsUp | GroupLagTrend::AwaitsCommit) {
                 continue;
             }
             if self.fetches_newest_records(&group.row.name) {
-                group.age = Some(RecordAge::AtMost(FETCH_DELAY_MAX_MS));
-            } else if group.age.map(RecordAge::ms) > Some(2 * COMMIT_DELAY_MS) {
+                group.age_ms = Measured::AtMost(FETCH_DELAY_MAX_MS);
+            } else if group.age_ms.value() > Some(2 * COMMIT_DELAY_MS) {
                 group.trend = GroupLagTrend::AwaitsCommit;
             }
         }
@@ -142,7 +142,8 @@ impl Diagnoser<'_> {
 
         let group = self.lagging_group(name)?;
         let lag: u64 = group.partitions.iter().map(|trend| trend.lag).sum();
-        let age = self.groups.oldest_record_age(name, self.time.at_ms).filter(|age| age.ms() >= 1_000);
+        let age_ms = self.groups.oldest_record_age(name, self.time.at_ms);
+        let age_ms = if age_ms.value() >= Some(1_000) { age_ms } else { Measured::Unknown };
         let mut diagnosis = match self.leaderless_cause(&group) {
             Some(cause) => cause.into_diagnosis(),
             None if deleted > 0 => self.diagnose_deleted_records(&group, deleted, is_growing),
@@ -154,10 +155,13 @@ impl Diagnoser<'_> {
         // Nothing is written to a partition without a leader.
         let grows = if is_growing && diagnosis.cause != DiagnosisCause::NoLeader { ", and its lag grows" } else { "" };
         let is_last_known = self.groups.has_last_known_lag(name, &self.clients.group_lookups());
-        diagnosis.symptom = match age {
+        diagnosis.symptom = match age_ms {
             _ if is_last_known => format!("{name} is {records} records behind by the last known offsets{grows}."),
-            Some(age) => format!("{name} is {age} behind ({records} records){grows}."),
-            None => format!("{name} is {records} records behind{grows}."),
+            Measured::Unknown => format!("{name} is {records} records behind{grows}."),
+            _ => {
+                let age = age_ms.describe(|ms| format_duration(ms / 1_000 * 1_000));
+                format!("{name} is {age} behind ({records} records){grows}.")
+            }
         };
         diagnosis.since_ms = self.time.at_ms;
         if self.groups.is_idle(name, self.time.at_ms) {
@@ -167,10 +171,8 @@ impl Diagnoser<'_> {
         }
         Some(GroupLagDiagnosis {
             group: Arc::clone(&group.detail.name),
-            lag,
-            is_last_known,
-            behind_ms: age.map(RecordAge::ms),
-            is_age_lower_bound: matches!(age, Some(RecordAge::AtLeast(_))),
+            lag: if is_last_known { Measured::Old { value: lag, age_ms: None } } else { Measured::Current(lag) },
+            age_ms,
             diagnosis,
         })
     }
@@ -309,6 +311,8 @@ impl Diagnoser<'_> {
             // The members of a share group keep reading while others join or leave.
             _ if detail.is_share_group() => return None,
             GroupState::Empty if now_ms >= detail.since_ms + COMMIT_DELAY_MS => return None,
+            // The rebalances of its start say nothing about a group that has been stable since.
+            GroupState::Stable if now_ms >= detail.since_ms + 2 * COMMIT_DELAY_MS => return None,
             _ if count >= REBALANCES_MIN => {
                 format!("It has rebalanced {count} times in {}.", format_duration(REBALANCES_WINDOW_MS))
             }
@@ -352,7 +356,14 @@ impl Diagnoser<'_> {
 
     /// The causes that look like a slow consumer, and that nothing observed excludes.
     fn unexcluded_lag_suspects(&self, group: &LaggingGroup, cause: DiagnosisCause) -> Vec<FaultSuspect> {
-        let mut alternatives = Vec::new();
+        // Its commits or fetches may wait for a broker that is at fault itself.
+        let leaders = group.partitions_falling_behind().iter().filter_map(|trend| self.leader_of(trend));
+        let needed: BTreeSet<BrokerId> = leaders.chain([group.detail.coordinator]).collect();
+        let of_cluster = self.cluster_diagnoses().into_iter().filter(|one| one.cause != DiagnosisCause::CatchingUp);
+        let suspects = of_cluster.flat_map(|diagnosis| diagnosis.suspects);
+        let mut alternatives =
+            Vec::from_iter(suspects.filter(|suspect| needed.iter().any(|id| suspect.involves_broker(*id))));
+
         if self.is_attached && !self.is_without_quotas {
             alternatives.push(FaultSuspect::Quota { group: Arc::clone(&group.detail.name) });
         }

@@ -86,7 +86,10 @@ impl Observer {
         let cause = event.cause.or_else(|| self.infer_cause(&event.kind));
         let event_ref = EventIdAndTime { at_ms, event: event.id };
         let line = match &event.kind {
-            EventKind::Appended { .. } | EventKind::HighWatermark { .. } | EventKind::MetadataCommitted { .. } => {
+            EventKind::Appended { .. }
+            | EventKind::HighWatermark { .. }
+            | EventKind::MetadataCommitted { .. }
+            | EventKind::DecisionAppended { .. } => {
                 self.changes.record_number_change();
                 return;
             }
@@ -506,9 +509,12 @@ impl Observer {
         let named = partition.map(|partition| (partition.id, partition.name.clone()));
         let cause = partition.and_then(|partition| partition.election).map(|(mark, _)| mark.event);
         let count = i64::try_from(loss.count).unwrap_or(i64::MAX);
+        // The count is that of all partitions, and the offsets are those of the first one.
+        let is_only_partition = loss.count <= loss.last_offset.abs_diff(loss.first_offset) + 1;
         let text = format!(
-            "{} lost in {}, offsets {} to {}",
+            "{} lost{} in {}, offsets {} to {}",
             format_counted_noun(count, "acknowledged record"),
+            if is_only_partition { "" } else { ", some" },
             loss.partition,
             loss.first_offset,
             loss.last_offset

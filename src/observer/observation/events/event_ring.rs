@@ -27,6 +27,10 @@ const TIMELINE_MAX: usize = 200;
 const OPEN_BYTES: usize = 48;
 /// Similar entries within this time are combined, in milliseconds.
 const MERGE_WINDOW_MS: u64 = 300;
+/// The ISRs of one repair grow within this time, each after a fetch of its own, in milliseconds.
+const REPAIR_WINDOW_MS: u64 = 2_000;
+/// How many of the newest entries a new event can be combined with.
+const MERGE_CANDIDATES: u64 = 16;
 
 /// A cluster event with a line of text, its cause and its duration.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -118,16 +122,17 @@ impl ClusterEvent {
     pub(crate) fn text(&self) -> String {
         let n = self.count;
         let partitions = PartitionCount { user: n.saturating_sub(self.internal_count), internal: self.internal_count };
+        let partitions = partitions.shortened();
         match self.kind {
             _ if n == 1 => self.text.clone(),
             TimelineEventKind::LeaderElected => partitions.with_verb("has a new leader", "have new leaders"),
             TimelineEventKind::LeaderLost => partitions.with_verb("has no leader", "have no leader"),
             TimelineEventKind::IsrShrunk => format!("ISR of {partitions} shrank"),
             TimelineEventKind::IsrExpanded => format!("ISR of {partitions} grew"),
-            TimelineEventKind::HighWatermarkStalled => format!("{n} high watermarks stalled"),
+            TimelineEventKind::HighWatermarkStalled => format!("the high watermark of {partitions} stalled"),
             TimelineEventKind::Truncated => match self.broker {
-                Some(broker) => format!("broker {broker} truncated {n} logs to match their leaders"),
-                None => format!("{n} logs were truncated to match their leaders"),
+                Some(broker) => format!("broker {broker} truncated its log of {partitions}"),
+                None => format!("logs of {partitions} were truncated"),
             },
             TimelineEventKind::TopicChanged if n == 2 => format!("{} and one more change of topics", self.text),
             TimelineEventKind::TopicChanged => format!("{} and {} more changes of topics", self.text, n - 1),
@@ -210,6 +215,9 @@ pub(crate) struct EventRing {
     /// The number of single events in all entries that combine several.
     #[serde(skip)]
     combined_count: usize,
+    /// The partitions in the entries that can still be combined, by the id of the entry.
+    #[serde(skip)]
+    counted: BTreeSet<(u64, PartitionId)>,
 }
 
 impl EventRing {
@@ -253,9 +261,16 @@ impl EventRing {
         let partition = new.partition.as_ref().map(|(id, _)| *id);
         let single = self.new_entry(&new, source);
         let id = match self.find_merge_target(&new) {
-            Some(id) => self.merge_into(id, single),
+            Some(id) => {
+                // An ISR can change twice within one entry.
+                let is_isr_change = matches!(new.kind, TimelineEventKind::IsrExpanded | TimelineEventKind::IsrShrunk);
+                let is_repeated =
+                    is_isr_change && partition.is_some_and(|partition| self.counted.contains(&(id, partition)));
+                self.merge_into(id, single, is_repeated)
+            }
             None => self.push(single),
         };
+        self.counted.extend(partition.map(|partition| (id, partition)));
         if new.is_ongoing {
             Arc::make_mut(&mut self.ongoing).insert(id);
             if let Some(partition) = partition {
@@ -310,7 +325,8 @@ impl EventRing {
         }
     }
 
-    fn merge_into(&mut self, id: u64, single: ClusterEvent) -> u64 {
+    /// `is_repeated`: the entry has counted the partition of the event before.
+    fn merge_into(&mut self, id: u64, single: ClusterEvent, is_repeated: bool) -> u64 {
         if self.combined_count >= COMBINED_MAX
             && let Some(oldest) = self.ring.iter().find(|entry| !entry.combined.is_empty()).map(|entry| entry.id)
             && let Some(oldest) = Arc::make_mut(&mut self.ring).by_number_mut(oldest)
@@ -318,13 +334,17 @@ impl EventRing {
             self.combined_count -= std::mem::take(&mut oldest.combined).len();
         }
         let entry = Arc::make_mut(&mut self.ring).by_number_mut(id).expect("the entry was found in the ring");
-        if entry.count == 1 {
+        if entry.count == 1 && entry.combined.is_empty() {
             entry.combined.push(entry.clone());
             self.combined_count += 1;
         }
-        entry.count += 1;
-        entry.internal_count += single.internal_count;
-        entry.partition = None;
+        if !is_repeated {
+            entry.count += 1;
+            entry.internal_count += single.internal_count;
+            entry.partition = None;
+        } else if entry.count == 1 {
+            entry.text.clone_from(&single.text);
+        }
         entry.topic = None;
         entry.open += single.open;
         if !entry.combined.is_empty() {
@@ -336,6 +356,10 @@ impl EventRing {
 
     fn push(&mut self, entry: ClusterEvent) -> u64 {
         self.last_id = entry.id;
+        while self.counted.first().is_some_and(|(id, _)| id + MERGE_CANDIDATES <= self.last_id) {
+            self.counted.pop_first();
+        }
+
         let evicted = Arc::make_mut(&mut self.ring).push(entry);
         self.combined_count -= evicted.as_ref().map_or(0, |evicted| evicted.combined.len());
         if let Some(evicted) = evicted.filter(|evicted| self.ongoing.contains(&evicted.id)) {
@@ -362,13 +386,14 @@ impl EventRing {
             return None;
         }
         let is_one = |entry: &&ClusterEvent| {
+            let distance_ms = entry.at_ms.abs_diff(new.at_ms);
+            let is_same_repair = new.kind == TimelineEventKind::IsrExpanded && distance_ms <= REPAIR_WINDOW_MS;
             entry.kind == new.kind
-                && entry.at_ms.abs_diff(new.at_ms) <= MERGE_WINDOW_MS
-                && entry.cause == new.cause
+                && (is_same_repair || (distance_ms <= MERGE_WINDOW_MS && entry.cause == new.cause))
                 && (new.kind != TimelineEventKind::Truncated || entry.broker == new.broker)
                 && (!new.is_ongoing || entry.open > 0)
         };
-        self.ring.iter().rev().take(16).find(is_one).map(|entry| entry.id)
+        self.ring.iter().rev().take(MERGE_CANDIDATES as usize).find(is_one).map(|entry| entry.id)
     }
 
     /// Ends the ongoing entry of a partition.
@@ -515,6 +540,15 @@ impl EventRing {
                     || entry.until_ms.is_some_and(|until| until >= from_ms))
         };
         let mut shown: Vec<&ClusterEvent> = self.ring.iter().filter(is_shown).collect();
+
+        // What happens to internal partitions has an entry only if it happens to no others.
+        let of_users = shown.iter().filter(|entry| entry.count > entry.internal_count);
+        let of_users: BTreeSet<_> = of_users.map(|entry| (entry.kind, entry.at_ms)).collect();
+        shown.retain(|entry| {
+            let near = (entry.kind, entry.at_ms.saturating_sub(REPAIR_WINDOW_MS))
+                ..=(entry.kind, entry.at_ms + REPAIR_WINDOW_MS);
+            entry.count > entry.internal_count || !is_mergeable(entry.kind) || of_users.range(near).next().is_none()
+        });
 
         // What still lasts is dropped last, because it describes the present.
         let dropped = shown.len().saturating_sub(TIMELINE_MAX);

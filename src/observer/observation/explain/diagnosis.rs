@@ -5,8 +5,9 @@ use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, TimelineEventKind,
 };
 
-/// A cause is measured at most this long after its first effect, in milliseconds.
-const MEASUREMENT_DELAY_MS: u64 = 500;
+/// A stall that began at most this long before a cause was measured counts as its effect, in milliseconds. The cause then takes
+/// the time of the stall, so this is also the error of that time.
+const MEASUREMENT_DELAY_MS: u64 = 250;
 
 /// The kind of event whose symbol stands for a cause.
 fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {

@@ -95,7 +95,7 @@ impl Explainer<'_> {
 
     /// A member whose application takes long to process its records while others wait, as its client reports.
     fn slow_poll_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
-        if !group.partitions.iter().any(|partition| partition.lag() > Some(0)) {
+        if !group.partitions.iter().any(|partition| partition.lag().value() > Some(0)) {
             return None;
         }
 
@@ -136,7 +136,7 @@ impl Explainer<'_> {
 
         if let Some(position) = group.partitions.iter().find(|one| one.name == *partition) {
             let offset = position.committed.map_or_else(|| "–".to_owned(), format_thousands);
-            let lag = position.lag().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
+            let lag = position.lag().value().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
             let text = format!("Its committed offset is {offset}, and its lag is {} records.", format_thousands(lag));
             let since_ms = self.time.at_ms.saturating_sub(*stalled_ms);
             explanation.steps.push(observed_step(since_ms, TimelineEventKind::HighWatermarkStalled, text));

@@ -36,12 +36,12 @@ use crate::observation::rule_checks::RuleChecks;
 use crate::observation::timeline::ObservedTimeline;
 use crate::pipelines::client_traffic::ObservedClientTraffic;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_view::ClusterTime;
-use kafkarium_view::assessment::{Finding, FindingGroup, Problem, Remedy};
+use kafkarium_view::assessment::{Finding, FindingGroup, Problem, Remedy, without_internal_partitions};
 use kafkarium_view::{
     CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, ExplanationSubject,
     PartitionSeverity, TimelineEventKind,
 };
+use kafkarium_view::{ClusterTime, Measured};
 
 /// How long a loss that is over is still explained while there is no other problem, in milliseconds.
 const RECENT_MS: u64 = 120_000;
@@ -169,10 +169,13 @@ impl<'a> Explainer<'a> {
 
         let mut findings = self.health.findings();
         findings.retain(|finding| adds_to_events(finding, about));
+        let findings = without_internal_partitions(findings);
 
         let step = |same_kind: &[Finding]| {
             let kind = match same_kind[0].problem {
-                Problem::NoController { .. } | Problem::NoSpareVoter(_) => TimelineEventKind::ControllerLost,
+                Problem::NoController { .. } | Problem::ControllerCannotCommit(_) | Problem::NoSpareVoter(_) => {
+                    TimelineEventKind::ControllerLost
+                }
                 Problem::UnreadableRecords(_) => TimelineEventKind::HighWatermarkStalled,
                 Problem::CommitBeyondLogEnd(_) => TimelineEventKind::Truncated,
                 _ => TimelineEventKind::LeaderLost,
@@ -224,8 +227,9 @@ impl<'a> Explainer<'a> {
             }
             (Problem::RecordsLost(lost), _) => {
                 let question = match lost.count {
-                    1 => "Why is 1 acknowledged record lost?".to_owned(),
-                    count => format!("Why are {count} acknowledged records lost?"),
+                    Measured::Current(1) => "Why is 1 acknowledged record lost?".to_owned(),
+                    Measured::Current(count) => format!("Why are {count} acknowledged records lost?"),
+                    _ => "Why are acknowledged records lost?".to_owned(),
                 };
                 let rule = self
                     .present_step(TimelineEventKind::RecordsLost, format!("The rule that allows it: {}.", lost.rule));
@@ -288,6 +292,7 @@ fn adds_to_events(finding: &Finding, about: &ExplanationSubject) -> bool {
             Problem::NoLeader { .. }
             | Problem::StaleLeader(_)
             | Problem::NoController { election: None, .. }
+            | Problem::ControllerCannotCommit(_)
             | Problem::NoSpareVoter(_)
             | Problem::NoCoordinator(_)
             | Problem::CommitBeyondLogEnd(_)

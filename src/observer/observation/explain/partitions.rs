@@ -145,6 +145,12 @@ impl Explainer<'_> {
             return Some(expected_step(self.time.at_ms, TimelineEventKind::IsrShrunk, text));
         }
 
+        // A follower that is only slow catches up again and again, and stays in the ISR.
+        let reaches_leader = partition.state.leader.is_some_and(|leader| !self.io.is_link_silent(leader, slowest));
+        if (self.brokers.is_up(slowest) && reaches_leader) || self.controller.commit_stall(self.is_attached).is_some() {
+            return None;
+        }
+
         let effect = match in_sync.saturating_sub(1) < min_isr as usize {
             true => format!(
                 ". The ISR is then below min.insync.replicas = {min_isr}: the high watermark does not advance, and writes with acks=all fail."
@@ -161,7 +167,7 @@ impl Explainer<'_> {
         let last = partition.last_complete_replica()?;
         let is_down = !matches!(liveness_of(self.liveness, last), BrokerAvailability::Up { .. });
 
-        let text = format!("Only {last} can have every acknowledged record. It leads when it is back.");
+        let text = format!("Only {last} is eligible, so the partition waits for it.");
         is_down.then(|| expected_step(self.time.at_ms, TimelineEventKind::LeaderElected, text))
     }
 }

@@ -62,7 +62,7 @@ impl Explainer<'_> {
             let text = format!("It takes {takes} records/s of {offered}, and {} wait.", format_number(*waits));
             steps.push(self.present_step(TimelineEventKind::HighWatermarkStalled, text));
         } else if application.throttle_ms == 0 {
-            let lag: u64 = application.reads.iter().filter_map(|edge| edge.waits).sum();
+            let lag: u64 = application.reads.iter().filter_map(|edge| edge.waits.current()).sum();
             let text = format!("It keeps up: {} records wait for it.", format_number(lag));
             steps.push(self.present_step(TimelineEventKind::GroupStable, text));
         }

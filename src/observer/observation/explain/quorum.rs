@@ -3,7 +3,7 @@
 //!
 //! Invariants: as in `explain`. A step is marked as observed or expected.
 
-use super::{Explainer, expected_step, observed_step};
+use super::{Explainer, expected_step, explanation_of, observed_step};
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_view::{
@@ -16,7 +16,9 @@ const CANDIDATES_MAX: usize = 2;
 impl Explainer<'_> {
     /// Why this controller was elected, or why there is none.
     pub(crate) fn explain_quorum(&self) -> CausalExplanation {
-        let Some(election) = self.quorum.quorum_outage() else { return self.explain_controller() };
+        let Some(election) = self.quorum.quorum_outage() else {
+            return self.explain_commit_stall().unwrap_or_else(|| self.explain_controller());
+        };
         let lost = self.controller.lost_event();
         let (question, from) = match (&election.cut_off, &election.split) {
             (Some((leader, _)), _) => (format!("Why can controller {leader} decide nothing?"), None),
@@ -29,6 +31,15 @@ impl Explainer<'_> {
         explanation.steps.extend(self.election_steps(&election));
         self.insert_diagnoses(&mut explanation, |_| true);
         explanation
+    }
+
+    /// The measured faults of disks and links, if the controller cannot commit. The finding adds the effect.
+    fn explain_commit_stall(&self) -> Option<CausalExplanation> {
+        let stall = self.controller.commit_stall(self.is_attached)?;
+        let mut explanation =
+            explanation_of(format!("Why does controller {} commit nothing?", stall.controller), Vec::new());
+        self.insert_diagnoses(&mut explanation, |_| true);
+        Some(explanation)
     }
 
     /// The advice for a hosted cluster whose quorum has ended with its brokers.

@@ -12,7 +12,7 @@ use kafkarium_command::placement::{
 use kafkarium_command::values::{PartitionArg, join_ids};
 use kafkarium_command::{Command, TopicCommand, resolve_selector};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect};
+use kafkarium_view::{CommandEffectSeverity, PredictedCommandEffect, PredictedOutcome};
 
 impl Forecaster<'_> {
     pub(super) fn predict_topic_command(&self, command: &TopicCommand) -> Option<PredictedCommandEffect> {
@@ -82,6 +82,10 @@ impl Forecaster<'_> {
     }
 
     pub(super) fn predict_unclean_election(&self, named: &[PartitionArg]) -> Option<PredictedCommandEffect> {
+        if let Some(effect) = self.missing_controller_effect() {
+            return Some(PredictedCommandEffect { severity: CommandEffectSeverity::Severe, ..effect });
+        }
+
         let mut lost = Vec::new();
         for name in named {
             let Some(partition) = self.partitions.find(name) else {
@@ -142,16 +146,25 @@ impl Forecaster<'_> {
                 && partition.state.leader != preferred
                 && preferred.is_some_and(|broker| self.is_up(broker) && partition.state.isr.contains(&broker))
         };
-        match self.partitions.iter().filter(moves).count() {
-            0 => predicted_effect(
+        let names = Vec::from_iter(self.partitions.iter().filter(moves).map(|partition| partition.name.clone()));
+        if names.is_empty() {
+            return predicted_effect(
                 CommandEffectSeverity::Harmless,
                 "Every preferred replica that is in sync leads already.",
-            ),
-            1 => predicted_effect(CommandEffectSeverity::Harmless, "1 partition moves its leader."),
-            count => {
-                predicted_effect(CommandEffectSeverity::Harmless, format!("{count} partitions move their leaders."))
-            }
+            );
         }
+        if !self.is_controller_unhindered() {
+            return self.missing_controller_effect();
+        }
+
+        let effect = PredictedCommandEffect::of_outcomes(vec![PredictedOutcome::NewLeaders(names)])?;
+        Some(PredictedCommandEffect { severity: CommandEffectSeverity::Harmless, ..effect })
+    }
+
+    /// The warning that an election would time out.
+    fn missing_controller_effect(&self) -> Option<PredictedCommandEffect> {
+        self.controller.missing_since_ms()?;
+        predicted_effect(CommandEffectSeverity::Notice, "There is no controller.")
     }
 
     /// The partitions to move, and the brokers that can take them.

@@ -88,7 +88,7 @@ impl Observer {
             Some(broker) if partition.state.leader == Some(broker) => {
                 format!("{}'s high watermark waits for the disk of its leader {broker}", partition.name)
             }
-            Some(broker) => format!("{}'s high watermark waits for {broker}", partition.name),
+            Some(broker) => format!("{}'s high watermark waits for broker {broker}", partition.name),
             None => format!("{}'s high watermark does not advance", partition.name),
         };
 

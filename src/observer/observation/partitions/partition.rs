@@ -606,6 +606,12 @@ impl ObservedPartition {
         self.counted.leader.and_then(|_| self.divergence_offset(broker))
     }
 
+    /// How many records a replica will truncate.
+    pub(crate) fn records_to_truncate(&self, broker: BrokerId) -> u64 {
+        let truncation = self.replica_report(broker).zip(self.predicted_truncation(broker));
+        truncation.map_or(0, |(report, offset)| report.log_end.abs_diff(offset))
+    }
+
     /// The offset from which on a replica's records differ from the leader's. `None` if they do not, or if that is unknown, as it is until
     /// the leader of the newest epoch has taken over.
     fn divergence_offset(&self, broker: BrokerId) -> Option<i64> {
@@ -673,14 +679,13 @@ impl ObservedPartition {
         let severity = self.counted.severity;
         let replica = |broker: &BrokerId| {
             let report = self.replica_report(*broker);
-            let truncation = report.zip(self.predicted_truncation(*broker));
             ReplicaView {
                 broker: *broker,
                 role: self.replica_status(*broker, leader, liveness),
                 log_start: report.map_or(0, |report| report.log_start),
                 log_end: report.map(|report| report.log_end),
                 behind: self.replica_lag(*broker),
-                to_truncate: truncation.map_or(0, |(report, offset)| report.log_end.abs_diff(offset)),
+                to_truncate: self.records_to_truncate(*broker),
                 in_isr: self.state.isr.contains(broker),
             }
         };

@@ -311,7 +311,7 @@ impl ObservedTopics {
             rate_history: topic.rates.newest_samples(request.spark_samples),
             bytes: Some(topic.bytes),
             records: None,
-            lag: None,
+            lag: kafkarium_view::Measured::Unknown,
             cleanup: cleanup.join(","),
             changed: own.map_or(0, |own| u32::try_from(own.len()).unwrap_or(u32::MAX)),
             has_settings: true,

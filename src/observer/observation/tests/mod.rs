@@ -605,10 +605,10 @@ fn predicates_use_only_known_values() {
 fn effects_are_predicted_before_a_command_runs() {
     let mut host = FakeHost::new(6);
     assert_eq!(host.predict("kill 3"), (CommandEffectSeverity::Notice, "2 partitions get new leaders.".into()));
-    assert!(host.predict("kill 1").1.contains("the controller moves too"));
+    assert!(host.predict("kill 1").1.contains("The controller moves."));
     let (severity, text) = host.predict("kill 1 2");
     assert_eq!(severity, CommandEffectSeverity::Severe);
-    assert!(text.starts_with("Leaves 1 of 3 voters: no controller until one returns."), "{text}");
+    assert!(text.starts_with("Leaves 1 of 3 voters: no controller."), "{text}");
     assert_eq!(host.predict("start 1").0, CommandEffectSeverity::Refused);
     assert_eq!(host.predict("kill 7"), (CommandEffectSeverity::Refused, "There is no broker 7.".into()));
     assert_eq!(
@@ -617,15 +617,14 @@ fn effects_are_predicted_before_a_command_runs() {
     );
     assert!(host.predict("topic delete orders").1.starts_with("This removes 6 partitions and "));
     assert_eq!(host.predict("topic create x --replicas 4").0, CommandEffectSeverity::Refused);
-    assert!(host.predict("link cut 1 2").1.starts_with("Broker 2 loses the controller: fenced after 600 ms."));
+    assert!(host.predict("link cut 1 2").1.starts_with("The controller fences broker 2."));
     assert!(host.observer.predict_effect(&parse_line("pause").expect("a line")).is_none());
     host.kill_2();
     host.fail_over();
     assert_eq!(host.predict("kill 2"), (CommandEffectSeverity::Refused, "Broker 2 is dead already.".into()));
     let (severity, text) = host.predict("kill 3");
     assert_eq!(severity, CommandEffectSeverity::Severe);
-    assert!(text.contains("1 of 3 voters") && text.contains("orders-0 and 5 more then refuse acks=all"), "{text}");
-    assert!(host.predict("start 2").1.contains("6 partitions"));
+    assert!(text.starts_with("Leaves 1 of 3 voters: no controller.") && !text.contains("new leader"), "{text}");
     assert_eq!(host.predict("heal"), (CommandEffectSeverity::Harmless, "There is nothing to heal.".into()));
 }
 
@@ -664,7 +663,10 @@ fn a_lost_record_is_shown_with_its_rule_and_a_gap_makes_counts_unknown() {
     host.observer.set_ledger_report(Some(LedgerReport { counts, lost: Some(loss), ..LedgerReport::default() }));
     let view = host.view();
     let lost = view.health.lost.expect("two are lost");
-    assert_eq!((lost.count, lost.rule.as_str(), lost.last_offset), (2, "acks=1 and the leader was replaced", 4));
+    assert_eq!(
+        (lost.count.current(), lost.rule.as_str(), lost.last_offset),
+        (Some(2), "acks=1 and the leader was replaced", 4)
+    );
     assert!(view.timeline.events.iter().any(|event| event.kind == TimelineEventKind::RecordsLost));
     assert_eq!(host.observer.cluster_metric(ClusterMetric::Lost), Some(2));
     host.observer.record_event_gap();

@@ -20,7 +20,7 @@ struct LinkForm {
 
 /// The form for one direction of a link, with its present faults.
 pub(crate) fn link_form(from: BrokerId, to: BrokerId, view: &ClusterView) -> Form {
-    let link = view.link_faults.as_ref().and_then(|faults| faults.link.as_ref()).filter(|link| link.ends == (from, to));
+    let link = view.link.as_deref().filter(|link| link.ends == (from, to));
     let before = link.map_or(LinkFaults::default(), |link| link.faults);
 
     let time = |time: Duration| if time.is_zero() { String::new() } else { format_duration_arg(time) };

@@ -5,7 +5,7 @@
 //!  reports      empty           0  clicks    ▁▂▃▄▅▆▇  4,163    24 s  grows: no member
 //!
 //!  CLIENT       ERROR                   ON        LAST
-//!  shop         NOT_LEADER_OR_FOLLOWER  orders-1  2 s ago, 3 times; it has recovered
+//!  shop         NOT_LEADER_OR_FOLLOWER  orders-1  2 s ago, 3 times
 //! ```
 
 use super::layout::ClusterLayout;
@@ -14,13 +14,14 @@ use super::state::ClientRow;
 use super::update::{ERRORS, GROUPS, OWN_CLIENTS};
 use crate::list::{Cell, Column, List, ListFocus, ListSpec};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_record_age, mark_lower_bound, pluralize};
+use crate::numbers::{format_count, format_record_age, pluralize};
 use crate::pen::Pen;
 use crate::screens::groups::state_glyph;
 use crate::theme::ColorRole;
 use crate::widgets::sparkline;
 use kafkarium_view::{
-    AttachedClusterDataKind, ClientError, ClusterView, GroupLagTrend, GroupState, GroupSummary, short_client_id,
+    AttachedClusterDataKind, ClientError, ClusterView, DiagnosisCause, GroupLagTrend, GroupState, GroupSummary,
+    short_client_id,
 };
 use ratatui::layout::Rect;
 
@@ -74,15 +75,14 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
     let strong = |group: &GroupSummary, text: String| {
         Cell::new(text, problem_role(group).unwrap_or(ColorRole::Text)).bold_if(problem_role(group).is_some())
     };
-    let unknown = |group: &GroupSummary| if group.row.is_lag_awaited { "…" } else { UNKNOWN }.to_owned();
 
     vec![
         Column::name("GROUP", move |group: &&GroupSummary| strong(group, group.row.name.to_string())).preferring(44),
         Column::word("STATE", |group: &&GroupSummary| Cell::new(state_glyph(group.row.state).2, ColorRole::Dim))
             .at_least(9)
             .priority(4),
-        Column::number("MEMBERS", move |group: &&GroupSummary| {
-            Cell::new(group.row.members.map_or_else(|| unknown(group), |count| count.to_string()), ColorRole::Dim)
+        Column::number("MEMBERS", |group: &&GroupSummary| {
+            Cell::measured(group.row.members, format_count, ColorRole::Dim)
         })
         .priority(1),
         Column::text("READS", 10, |group: &&GroupSummary| Cell::new(format_topics(group), ColorRole::Dim))
@@ -90,18 +90,24 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupSummary>> {
             .priority(5),
         Column::picture("", (6, 12), draw_lag_history).preferring(6).priority(3),
         Column::number("LAG IN RECORDS", move |group: &&GroupSummary| {
-            let lag = group.waiting_records.filter(|_| !group.row.is_lag_awaited).or(group.row.lag);
-            let lag = lag.map(|lag| mark_lower_bound(format_count(lag), group.row.is_lag_lower_bound));
-            strong(group, lag.unwrap_or_else(|| unknown(group)))
+            strong(group, group.waiting().format(format_count))
         }),
         Column::number("AGE", |group: &&GroupSummary| {
-            Cell::new(group.age.map(format_record_age).unwrap_or_default(), ColorRole::Dim)
+            Cell::new(
+                if group.age_ms.value().is_some() { format_record_age(group.age_ms) } else { String::new() },
+                ColorRole::Dim,
+            )
         })
         .at_least(7)
         .priority(2),
         Column::text("", 15, |group: &&GroupSummary| {
             let (trend, role) = describe_trend(group);
-            Cell::new(group.cause.map_or_else(|| trend.to_owned(), |cause| format!("{trend}: {}", cause.label())), role)
+            match group.cause.filter(|_| group.row.state != GroupState::NoCoordinator) {
+                None => Cell::new(trend, role),
+                // Nothing is written to a partition without a leader.
+                Some(cause @ DiagnosisCause::NoLeader) => Cell::new(cause.label(), role),
+                Some(cause) => Cell::new(format!("{trend}: {}", cause.label()), role),
+            }
         })
         .preferring(22),
     ]
@@ -126,8 +132,8 @@ fn draw_lag_history(pen: &mut Pen<'_>, group: &&GroupSummary, area: Rect) {
 fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
     match (group.trend, group.row.state) {
         (GroupLagTrend::RecordsDeleted, _) => ("records deleted", ColorRole::Dead),
-        (GroupLagTrend::Grows, _) => ("grows", ColorRole::Lag),
         (_, GroupState::NoCoordinator) => ("no coordinator", ColorRole::Dead),
+        (GroupLagTrend::Grows, _) => ("grows", ColorRole::Lag),
         (GroupLagTrend::Stuck, _) => ("no commits", ColorRole::Lag),
         (GroupLagTrend::NoMember, _) => ("no member", ColorRole::Lag),
         (GroupLagTrend::Idle, _) => ("idle", ColorRole::Dim),
@@ -138,7 +144,6 @@ fn describe_trend(group: &GroupSummary) -> (&'static str, ColorRole) {
         (GroupLagTrend::CatchesUp, _) => ("catches up", ColorRole::Text),
         (GroupLagTrend::NoCommitYet, _) => ("no commit yet", ColorRole::Dim),
         (GroupLagTrend::AwaitsCommit, _) => ("awaits a commit", ColorRole::Dim),
-        (GroupLagTrend::KeepsUp, _) if group.row.lag.is_some() => ("keeps up", ColorRole::Dim),
         (GroupLagTrend::KeepsUp | GroupLagTrend::Unknown, _) => ("", ColorRole::Dim),
     }
 }
@@ -158,8 +163,7 @@ fn error_columns<'a>(view: &'a ClusterView) -> Vec<Column<'a, &'a ClientError>> 
             .preferring(24),
         Column::text("LAST", 8, |error: &&ClientError| {
             let age_s = view.at_ms.saturating_sub(error.last_ms) / 1_000;
-            let recovered = if error.has_recovered { "; it has recovered" } else { "" };
-            Cell::new(format!("{age_s} s ago, {}{recovered}", pluralize(error.count, "time")), ColorRole::Dim)
+            Cell::new(format!("{age_s} s ago, {}", pluralize(error.count, "time")), ColorRole::Dim)
         })
         .priority(1),
     ]

@@ -46,14 +46,8 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
         let sentence = vec![strong_span(format!("{partitions}, all replicas in sync. ")), plain_span(writes)];
         return new_headline("HEALTHY", [sentence.clone(), sentence.clone(), sentence]);
     }
-    new_headline(
-        "HEALTHY",
-        [
-            vec![plain_span(format!("{partitions} in sync, {rate} records/s in."))],
-            vec![plain_span(format!("{partitions}, all replicas in sync. {rate} records/s in."))],
-            vec![plain_span(format!(
-                "{partitions}, all replicas in sync. {rate} records/s in, and no high watermark stalls."
-            ))],
-        ],
-    )
+
+    let short = vec![plain_span(format!("{partitions} in sync, {rate} records/s in."))];
+    let long = vec![plain_span(format!("{partitions}, all replicas in sync. {rate} records/s in."))];
+    new_headline("HEALTHY", [short, long.clone(), long])
 }

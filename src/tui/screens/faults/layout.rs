@@ -11,8 +11,8 @@ const LINK_ROWS: u16 = 8;
 /// The rows that the panel of a link needs with blank rows between its parts.
 const LINK_ROWS_SPACIOUS: u16 = 11;
 
-/// The rows of a broker's actions, of the forecast's heading and of its points.
-const BROKER_ROWS: u16 = 8 + 1 + 5 + 2;
+/// The rows of a broker's actions, with their title and a blank row.
+const BROKER_ROWS: u16 = 10;
 
 /// The areas of the panels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(super) struct FaultsLayout {
     pub links: Rect,
     /// The selected link; without rows if there is no room.
     pub link: Rect,
-    /// The actions on the broker, and their effects.
+    /// The actions on the broker.
     pub broker: Rect,
     /// The list of active faults.
     pub active: Rect,
@@ -51,7 +51,7 @@ impl FaultsLayout {
         let links =
             Rect { height: height.unwrap_or(body.height.saturating_sub(LINK_ROWS).max(6)).min(body.height), ..left };
         let link = Rect { y: links.bottom(), height: body.height - links.height, ..left };
-        let upper = (BROKER_ROWS + 3 * u16::from(body.height > BROKER_ROWS + 10))
+        let upper = (BROKER_ROWS + u16::from(body.height > BROKER_ROWS + 10))
             .min((body.height * 2 / 3).max(body.height.saturating_sub(8)));
         let broker = Rect { height: upper, ..side };
         let active = Rect { y: broker.bottom(), height: side.height - upper, ..side };

@@ -1,4 +1,4 @@
-//! The details of the selected link: its faults, its traffic, and the effects.
+//! The details of the selected link: its faults and its traffic.
 //!
 //! Invariants: each fault has a position on a scale, with its value beside it. A value that is not counted is `–`.
 
@@ -7,13 +7,13 @@ use super::layout::FaultsLayout;
 use super::matrix::{endpoint_name, is_down, selected_endpoints};
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::{format_bytes, format_count, format_duration, format_round_duration, pluralize};
+use crate::numbers::{format_bytes, format_duration, pluralize};
 use crate::pen::{Pen, StyledText, styled, width};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
 use kafkarium_command::values::{ByteRate, ByteSize, format_duration_arg};
 use kafkarium_faults::{CLIENTS, FaultKind, LinkFaults};
-use kafkarium_view::{BrokerId, ClusterView, LinkReplicationStats, NetworkLinkView};
+use kafkarium_view::{BrokerId, ClusterView, NetworkLinkView};
 use ratatui::layout::Rect;
 
 /// Cells for a setting's label and for its value.
@@ -27,8 +27,7 @@ const DIRECTIONS_CELLS: u16 = 34;
 
 pub(super) fn draw_link_panel(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels: FaultsLayout) {
     let Some((from, to)) = selected_endpoints(model) else { return };
-    let shown = view.link_faults.as_ref().and_then(|faults| faults.link.as_ref());
-    let shown = shown.filter(|link| link.ends == (from, to));
+    let shown = view.link.as_deref().filter(|link| link.ends == (from, to));
     let name = if from == to {
         format!("{} with itself", endpoint_name(from, true))
     } else {
@@ -168,9 +167,7 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
         y += 1;
     }
     y += u16::from(is_spacious);
-    for (text, role) in describe_effects(view, link) {
-        y = pen.draw_paragraph(area, y, &text, theme.fg(role));
-    }
+    pen.draw_paragraph(area, y, &describe_traffic(view, link), theme.fg(ColorRole::Text));
 }
 
 /// Both directions with their traffic.
@@ -181,18 +178,18 @@ fn draw_traffic_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &Network
     let forward = match () {
         () if from == CLIENTS => "requests",
         () if to == CLIENTS => "answers",
-        () if link.copies.partitions > 0 => "records",
+        () if link.carries_records => "records",
         () if link.from_controller => "metadata",
-        () if link.reverse_copies.partitions > 0 => "fetches",
+        () if link.carries_fetches => "fetches",
         () if link.to_controller => "heartbeats",
         () => "nothing yet",
     };
     let backward = match () {
         () if from == CLIENTS => "answers",
         () if to == CLIENTS => "requests",
-        () if link.copies.partitions > 0 => "fetches",
+        () if link.carries_records => "fetches",
         () if link.from_controller => "heartbeats",
-        () if link.reverse_copies.partitions > 0 => "records",
+        () if link.carries_fetches => "records",
         () if link.to_controller => "metadata",
         () => "nothing yet",
     };
@@ -241,10 +238,9 @@ fn format_traffic(link: &NetworkLinkView) -> String {
     }
 }
 
-/// The effects, in sentences. The worst is not the dimmest.
-fn describe_effects(view: &ClusterView, link: &NetworkLinkView) -> Vec<(String, ColorRole)> {
+/// What passes now, and what was lost.
+fn describe_traffic(view: &ClusterView, link: &NetworkLinkView) -> String {
     let (from, to) = link.ends;
-    let mut lines = Vec::new();
     let down = [from, to].into_iter().find(|end| is_down(view, *end));
     let now = match down {
         Some(end) => format!("Nothing passes: broker {end} is down."),
@@ -258,57 +254,5 @@ fn describe_effects(view: &ClusterView, link: &NetworkLinkView) -> Vec<(String, 
         }
         (lost, None) => format!(" {} lost.", pluralize(lost, "message")),
     };
-    lines.push((format!("{now}{lost}"), ColorRole::Text));
-    if from == CLIENTS || to == CLIENTS {
-        return lines;
-    }
-    if let Some(at_ms) = link.leaves_isr_at_ms {
-        let (follower, leader, copies) =
-            if link.copies.in_sync > 0 { (to, from, link.copies) } else { (from, to, link.reverse_copies) };
-        let name = format!("replica.lag.time.max.ms = {}", format_round_duration(link.lag_time_max_ms));
-        let left = at_ms.saturating_sub(view.at_ms);
-        let when = if left == 0 { "now".to_owned() } else { format!("in {}", format_duration(left)) };
-        let of = pluralize(copies.in_sync.into(), "partition");
-        let text = format!(
-            "Broker {follower} cannot fetch from broker {leader}, so it leaves the ISR of {of} {when} ({name})."
-        );
-        lines.push((text, ColorRole::Lag));
-    }
-    for (copies, leader, follower) in [(link.copies, from, to), (link.reverse_copies, to, from)] {
-        lines.extend(describe_replication(copies, leader, follower));
-    }
-    match (link.from_controller, link.to_controller) {
-        (true, _) => lines.push((format!("{from} is the controller: metadata passes here."), ColorRole::Dim)),
-        (_, true) => lines.push((format!("{to} is the controller: {from}'s heartbeats pass here."), ColorRole::Dim)),
-        _ => {}
-    }
-    if lines.len() == 1 {
-        lines.push((
-            format!("Neither {from} nor {to} is the controller, and neither replicates from the other."),
-            ColorRole::Dim,
-        ));
-    }
-    lines
-}
-
-fn describe_replication(
-    copies: LinkReplicationStats,
-    leader: BrokerId,
-    follower: BrokerId,
-) -> Option<(String, ColorRole)> {
-    if copies.partitions == 0 {
-        return None;
-    }
-    let all = pluralize(copies.partitions.into(), "partition");
-    let (text, role) = if copies.in_sync == copies.partitions {
-        (format!("{follower} follows {leader} in {all} and is in sync."), ColorRole::Dim)
-    } else {
-        let behind = if copies.behind > 0 {
-            format!(", with a lag of {} records", format_count(copies.behind))
-        } else {
-            String::new()
-        };
-        (format!("{follower} follows {leader} in {all} and is in sync in {}{behind}.", copies.in_sync), ColorRole::Lag)
-    };
-    Some((text, role))
+    format!("{now}{lost}")
 }

@@ -1,4 +1,4 @@
-//! The Faults screen: the faults of every link, the details of one link, all active faults, and the effect of each action.
+//! The Faults screen: the faults of every link, the details of one link, the actions on a broker, and all active faults.
 
 mod help;
 mod keys;
@@ -14,7 +14,6 @@ pub(crate) use state::{FaultsPane, FaultsScreen};
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
-use kafkarium_view::FaultsScreenDataRequest;
 
 /// The name, keys and handlers of the Faults screen.
 pub(crate) const SPEC: ScreenSpec = ScreenSpec {
@@ -22,12 +21,7 @@ pub(crate) const SPEC: ScreenSpec = ScreenSpec {
     tab: key_binding("7", "links and faults", update::open),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
-    request: |model, want| {
-        want.faults = Some(FaultsScreenDataRequest {
-            link: matrix::selected_endpoints(model),
-            line: side_panel::command_to_forecast(model),
-        });
-    },
+    request: |model, want| want.link = matrix::selected_endpoints(model).filter(|(from, to)| from != to),
     on_cluster_change: |model| model.faults = FaultsScreen::default(),
     actions: update::actions,
     on_move: update::on_move,

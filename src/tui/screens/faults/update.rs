@@ -43,7 +43,7 @@ pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// One step up. The effect of a key is shown beside the links, so it stays.
+/// One step up.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if !model.toasts.is_empty() {
         dismiss_notices(model);

@@ -1,14 +1,13 @@
-//! Draws the Faults screen: the matrix of links, the selected link, the actions on a broker with their effects, and the
-//! active faults.
+//! Draws the Faults screen: the matrix of links, the selected link, the actions on a broker, and the active
+//! faults.
 //!
 //! ```text
 //!  Links ──────────────── row sends to column    Broker 3 ───────────────────
 //!  FROM  TO ▸  broker 1   broker 2   clients     K  kill −9   the cache stays
-//!  broker 1       ╲        ✕ cut        ·        If you kill 3 now ──────────
+//!  broker 1       ╲        ✕ cut        ·        O  power loss
 //!  Link 1 → 2 ───────────────────────── ↵ edit   Active faults ──────────────
 //! ```
-//! Invariants: a link has one direction. Only links with a fault are bright. The host predicts the effect of an action.
-//! Unknown effects are marked as such.
+//! Invariants: a link has one direction. Only links with a fault are bright.
 //!
 //! Not here: the latency of healthy links, which is not measured.
 
@@ -19,7 +18,6 @@ use crate::model::Model;
 use crate::pen::Pen;
 use crate::widgets::panel::Panel;
 use kafkarium_view::ClusterView;
-use ratatui::layout::Margin;
 
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
@@ -37,13 +35,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         link::draw_link_panel(pen, model, view, panels);
     }
 
-    if panels.is_wide {
-        let card = view.nodes().find(|card| Some(card.id) == model.cluster.broker);
-        let title = card.map_or("No broker selected".to_owned(), |card| format!("Broker {}", card.id));
-        let area = Panel::new(title).focused(has_focus(FaultsPane::Broker)).draw(pen, panels.broker);
-        side_panel::draw_broker_actions(pen, model, view, area);
-    } else {
-        side_panel::draw_forecast(pen, model, view, panels.broker.inner(Margin::new(1, 0)));
-    }
+    let card = view.nodes().find(|card| Some(card.id) == model.cluster.broker);
+    let title = card.map_or("No broker selected".to_owned(), |card| format!("Broker {}", card.id));
+    let area = Panel::new(title).focused(has_focus(FaultsPane::Broker)).draw(pen, panels.broker);
+    side_panel::draw_broker_actions(pen, model, view, area);
     side_panel::draw_active_faults(pen, model, view, panels.active);
 }

@@ -106,8 +106,7 @@ fn reconciling_headline(group: &GroupDetail) -> StatusHeadline {
             ],
             vec![
                 strong_span(format!("{name}: {}. ", rebalance_cause(group))),
-                waiting_span(format!("{partitions} {are} on the way to another member. ")),
-                plain_span("The others are still read."),
+                waiting_span(format!("{partitions} {are} on the way to another member.")),
             ],
         ],
     )

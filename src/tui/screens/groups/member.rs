@@ -10,6 +10,7 @@ use crate::numbers::{UNKNOWN, format_count, format_duration, pluralize};
 use crate::pen::{Pen, truncate_middle};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
+use kafkarium_view::Measured;
 use kafkarium_view::{ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, labeled_client_metrics};
 use ratatui::layout::Rect;
 
@@ -114,8 +115,8 @@ fn format_session_timeout(view: &ClusterView, member: &GroupMember) -> String {
 /// Its partitions with offsets and lag; those that it will give back or get have a word.
 fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember, area: Rect) {
     let owns = |partition: &&GroupPartitionView| member.owns.contains(&partition.name);
-    let lag: u64 = group.partitions.iter().filter(owns).filter_map(GroupPartitionView::lag).sum();
-    let title = format!("Reads {}, lag {}", pluralize(member.owns.len() as u64, "partition"), format_count(lag));
+    let lag = Measured::sum(group.partitions.iter().filter(owns).map(GroupPartitionView::lag));
+    let title = format!("Reads {}, lag {}", pluralize(member.owns.len() as u64, "partition"), lag.format(format_count));
 
     let mut columns = offset_columns();
     columns.push(Column::word("", |partition: &&GroupPartitionView| match partition.follower {

@@ -10,11 +10,11 @@ use super::share_group;
 use crate::glyphs;
 use crate::list::{Cell, Column, List};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_offset, format_record_age, mark_lower_bound};
+use crate::numbers::{format_count, format_offset, format_record_age};
 use crate::pen::Pen;
 use crate::theme::ColorRole;
 use crate::widgets::{lag_bar, sparkline};
-use kafkarium_view::{GroupDetail, GroupMember, GroupPartitionView};
+use kafkarium_view::{GroupDetail, GroupMember, GroupPartitionView, Measured};
 use ratatui::layout::Rect;
 
 /// A group with this lag needs attention.
@@ -23,8 +23,8 @@ const LAG_WARNING: u64 = 1_000;
 pub(super) type PartitionColumn<'a> = Column<'a, &'a GroupPartitionView>;
 
 /// The colour of a lag.
-pub(super) fn lag_role(lag: Option<u64>) -> ColorRole {
-    if lag.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text }
+pub(super) fn lag_role(lag: Measured) -> ColorRole {
+    if lag.value() >= Some(LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text }
 }
 
 /// The partitions of a group, as the user has filtered and sorted them.
@@ -39,19 +39,23 @@ pub(super) fn name_column<'a>() -> PartitionColumn<'a> {
 
 pub(super) fn lag_column<'a>() -> PartitionColumn<'a> {
     Column::number("LAG", |partition: &&GroupPartitionView| {
-        let format = |lag| mark_lower_bound(format_count(lag), partition.is_end_last_known);
-        Cell::number(partition.lag(), format, lag_role(partition.lag())).bold_if(true)
+        Cell::measured(partition.lag(), format_count, lag_role(partition.lag())).bold_if(true)
     })
     .at_least(6)
 }
 
 /// The name, the offsets, and the lag in records and in time.
 pub(super) fn offset_columns<'a>() -> Vec<PartitionColumn<'a>> {
-    let offset = |offset: Option<i64>| Cell::number(offset, format_offset, ColorRole::Dim);
     vec![
         name_column().sortable(),
-        Column::number("COMMITTED", move |partition: &&GroupPartitionView| offset(partition.committed)),
-        Column::number("END", move |partition: &&GroupPartitionView| offset(partition.end)).at_least(7).priority(2),
+        Column::number("COMMITTED", |partition: &&GroupPartitionView| {
+            Cell::number(partition.committed, format_offset, ColorRole::Dim)
+        }),
+        Column::number("END", |partition: &&GroupPartitionView| {
+            Cell::measured(partition.end, |end| format_offset(end.cast_signed()), ColorRole::Dim)
+        })
+        .at_least(7)
+        .priority(2),
         lag_column().sortable(),
         Column::number("BEHIND BY", |partition: &&GroupPartitionView| {
             Cell::new(format_time_lag(partition), ColorRole::Text)
@@ -75,10 +79,10 @@ fn lag_columns(group: &GroupDetail) -> Vec<PartitionColumn<'_>> {
     }
 
     let draw_bar = |pen: &mut Pen<'_>, partition: &&GroupPartitionView, area: Rect| {
-        let Some(lag) = partition.lag() else { return };
+        let Some(lag) = partition.lag().value() else { return };
         let cells = lag_bar::length(lag, area.width);
         pen.draw_repeated_glyph(area.x, area.y, area.width, "─", pen.theme.fg(ColorRole::Line));
-        pen.draw_repeated_glyph(area.x, area.y, cells, glyphs::LAG, pen.theme.fg(lag_role(Some(lag)).dimmed()));
+        pen.draw_repeated_glyph(area.x, area.y, cells, glyphs::LAG, pen.theme.fg(lag_role(partition.lag()).dimmed()));
     };
     columns.push(Column::picture("", (8, 40), draw_bar).priority(6));
     columns
@@ -107,9 +111,5 @@ fn replica_cell(partition: &GroupPartitionView) -> Cell<'static> {
 
 /// The lag in time.
 fn format_time_lag(partition: &GroupPartitionView) -> String {
-    match partition.age {
-        None => UNKNOWN.to_owned(),
-        Some(_) if partition.lag() == Some(0) => "0 s".to_owned(),
-        Some(age) => format_record_age(age),
-    }
+    if partition.lag() == Measured::Current(0) { "0 s".to_owned() } else { format_record_age(partition.age_ms) }
 }

@@ -18,7 +18,7 @@ use crate::glyphs;
 use crate::layout::{HeightBreakpoint, ScreenLayout};
 use crate::list::{Cell, Column, List, ListFocus, ListOrder};
 use crate::model::Model;
-use crate::numbers::{LOADING, UNKNOWN, format_count, format_duration, format_lag, mark_lower_bound};
+use crate::numbers::{format_count, format_duration, format_lag};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, stack};
@@ -69,14 +69,14 @@ fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &
             (GroupState::Empty, "Empty", "no members"),
             (GroupState::Assigning, "Assigning", "broker assigns"),
             (GroupState::Reconciling, "Reconciling", "members move"),
-            (GroupState::Stable, "Stable", "all members read"),
+            (GroupState::Stable, "Stable", "members are assigned"),
         ]
     } else {
         &[
             (GroupState::Empty, "Empty", "no members"),
             (GroupState::Preparing, "Preparing", "members join"),
             (GroupState::Completing, "Completing", "leader assigns"),
-            (GroupState::Stable, "Stable", "all members read"),
+            (GroupState::Stable, "Stable", "members are assigned"),
         ]
     }
 }
@@ -94,11 +94,9 @@ fn group_columns<'a>() -> Vec<Column<'a, &'a GroupRow>> {
         })
         .at_least(9)
         .sortable(),
-        Column::number("MEMBERS", |row: &&GroupRow| {
-            Cell::number(row.members.map(|count| count as u64), format_count, ColorRole::Text)
-        })
-        .priority(1),
-        Column::number("LAG", |row: &&GroupRow| Cell::new(format_group_lag(row), lag_role(row.lag)).bold_if(true))
+        Column::number("MEMBERS", |row: &&GroupRow| Cell::measured(row.members, format_count, ColorRole::Text))
+            .priority(1),
+        Column::number("LAG", |row: &&GroupRow| Cell::measured(row.lag, format_lag, lag_role(row.lag)).bold_if(true))
             .at_least(6)
             .sortable(),
         Column::picture("LAST 60 S", (12, 24), |pen, row: &&GroupRow, area| {
@@ -123,17 +121,8 @@ pub(super) fn host_order(order: Option<&ListOrder>) -> GroupsViewParameters {
 fn row_state(row: &GroupRow) -> (&'static str, ColorRole, &'static str) {
     let (glyph, role, word) = if row.is_stuck { STUCK } else { state_glyph(row.state) };
     // Without a recent description of the group, its state is the last known one.
-    let is_old = row.members.is_none() && row.state != GroupState::NoCoordinator;
+    let is_old = row.members.value().is_none() && row.state != GroupState::NoCoordinator;
     (glyph, if is_old { ColorRole::Dim } else { role }, word)
-}
-
-/// The lag, or an old one with its age.
-fn format_group_lag(row: &GroupRow) -> String {
-    match (row.lag, row.stale_lag) {
-        (Some(lag), _) => mark_lower_bound(format_lag(lag), row.is_lag_lower_bound),
-        (None, Some(stale)) => format!("{}, {} ago", format_lag(stale.records), format_duration(stale.age_ms)),
-        (None, None) => if row.is_lag_awaited { LOADING } else { UNKNOWN }.to_owned(),
-    }
 }
 
 /// Draws the screen into the frame's body.
@@ -208,7 +197,7 @@ fn draw_group(
         heights[RECORDS] = delivered.as_ref().map_or(0, List::full_height);
         heights[REBALANCES] = rebalances.full_height();
     }
-    let has_explanation = matches!(group.state, GroupState::Empty | GroupState::NoCoordinator);
+    let has_explanation = group.state == GroupState::Empty;
     heights[STATE] = if frame.height == HeightBreakpoint::Short { 2 } else { 3 + u16::from(has_explanation) };
 
     let steps = match frame.is_lesson_view {
@@ -326,10 +315,13 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
     if group.generation >= 0 {
         pieces.push(styled(format!("{count_word} {}   ", group.generation), theme.fg(ColorRole::Dim)));
     }
-    let is_gone = group.state == GroupState::NoCoordinator;
+    if group.state == GroupState::NoCoordinator {
+        pieces.push(styled(format!("{} no coordinator", glyphs::DEAD), theme.bold(ColorRole::Dead)));
+        return pieces;
+    }
+
     pieces.push(styled(if is_long { "coordinator " } else { "" }, theme.fg(ColorRole::Dim)));
-    let (glyph, role) = if is_gone { (glyphs::DEAD, ColorRole::Dead) } else { (glyphs::LEADER, ColorRole::Lead) };
-    pieces.push(styled(format!("{glyph} broker {}", group.coordinator), theme.bold(role)));
+    pieces.push(styled(format!("{} broker {}", glyphs::LEADER, group.coordinator), theme.bold(ColorRole::Lead)));
     if let Some(before) = group.coordinator_before.filter(|_| is_long) {
         pieces.push(styled(format!(" (was {before})"), theme.fg(ColorRole::Dim)));
     }
@@ -391,13 +383,7 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         };
         pen.draw_text(x, area.y + 1, step.saturating_sub(1), &text, style);
     }
-    if group.state == GroupState::NoCoordinator && area.height >= 3 {
-        let gone = format!("Its coordinator, broker {}, is gone.", group.coordinator);
-        let short = format!("{gone} Its members wait for a new one.");
-        let long = format!("{gone} Its members wait until its partition of __consumer_offsets has a new leader.");
-        let text = crate::pen::longest_fitting(&[&long, &short, &gone], area.width);
-        pen.draw_text(area.x, area.y + 2, area.width, text, theme.fg(ColorRole::Dead));
-    } else if group.state == GroupState::Empty && area.height >= 3 {
+    if group.state == GroupState::Empty && area.height >= 3 {
         let text = match group.is_share_group() {
             true => "no members: accepted records stay accepted, and new ones wait",
             false => "no members: committed offsets stay, and lag grows with each write",

@@ -80,8 +80,8 @@ pub(super) fn layout(
     let body = frame.body;
     let is_short = frame.height == HeightBreakpoint::Short;
     let log_end_cells = match frame.width {
-        // A lesson needs the room for the logs.
-        WidthBreakpoint::Narrow if frame.is_lesson_view => 0,
+        // A lesson and the smallest terminals need the room for the logs.
+        WidthBreakpoint::Narrow if frame.is_lesson_view || body.width < 70 => 0,
         WidthBreakpoint::Narrow => 11,
         WidthBreakpoint::Medium => 20,
         WidthBreakpoint::Full => 23,

@@ -5,13 +5,12 @@
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::list::{Cell, Column, List};
-use crate::numbers::{UNKNOWN, format_offset, pluralize};
+use crate::numbers::{UNKNOWN, format_offset};
 use crate::pen::{Pen, width, wrap};
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
 use kafkarium_view::{
     BrokerId, ClusterView, PartitionDetailView, PartitionWriteState, ProducerDetailView, ReplicaLogView,
-    ReplicaSyncStatus,
 };
 use ratatui::layout::{Margin, Rect};
 use std::collections::BTreeSet;
@@ -132,18 +131,7 @@ fn replica_set_rows(view: &ClusterView, detail: &PartitionDetailView) -> Vec<Rep
         rows.push(ReplicaSetRow { note_role: ColorRole::Client, ..row });
     }
 
-    let out_of_sync = detail.replicas.iter().filter(|replica| !replica.in_isr);
-    let (down, rejoining): (Vec<_>, Vec<_>) = out_of_sync.partition(|replica| is_down(replica.role));
-    let needs = match rejoining.iter().map(|replica| replica.behind).max() {
-        None => "none".to_owned(),
-        Some(0) => "controller decides".to_owned(),
-        Some(most) => format!("needs {}", pluralize(most, "record")),
-    };
-    let brokers = |replicas: &[&ReplicaLogView]| Vec::from_iter(replicas.iter().map(|replica| replica.broker));
-    rows.push(ReplicaSetRow::of_brokers("Rejoining", &brokers(&rejoining), ColorRole::Lag, &needs));
-    rows.push(ReplicaSetRow::of_brokers("Down", &brokers(&down), ColorRole::Dead, ""));
-
-    let elr_note = if detail.elr.is_empty() { "none needed" } else { "complete, may lead (KIP-966)" };
+    let elr_note = if detail.elr.is_empty() { "" } else { "may lead (KIP-966)" };
     rows.push(ReplicaSetRow::of_brokers("ELR", &detail.elr, ColorRole::Text, elr_note));
 
     let (note, note_role) = match detail.writes {
@@ -185,10 +173,6 @@ fn draw_replica_sets(pen: &mut Pen<'_>, view: &ClusterView, detail: &PartitionDe
         let cells = area.right().saturating_sub(x);
         pen.draw_text(x, y, cells, wrap(&row.note, cells).first().map_or("", String::as_str), theme.fg(row.note_role));
     }
-}
-
-fn is_down(role: ReplicaSyncStatus) -> bool {
-    matches!(role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete | ReplicaSyncStatus::Suspended)
 }
 
 /// The producers and their transactions.

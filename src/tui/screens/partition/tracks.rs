@@ -14,6 +14,7 @@ use crate::theme::ColorRole;
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::mark;
 use crate::widgets::offset_axis::OffsetAxis;
+use kafkarium_view::Measured;
 use kafkarium_view::{
     BrokerState, ClusterView, PartitionDetailView, PartitionWriteState, ReplicaLogView, ReplicaSyncStatus,
     TruncationStage,
@@ -595,6 +596,10 @@ fn draw_log_end(
             PartitionWriteState::Accepted => (ColorRole::Lead, "accepts writes".to_owned()),
         },
         _ if replica.log_end.is_none() => (ColorRole::Dim, "unknown".to_owned()),
+        // A lag is the distance to the longest log, which may be that of a broker that has not reported it.
+        _ if detail.leader.is_none() && detail.replicas.iter().any(|other| other.log_end.is_none()) => {
+            (ColorRole::Dim, format!("lag {}", Measured::AtLeast(replica.behind).format(format_lag)))
+        }
         ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete => {
             (ColorRole::Dim, format!("lag {}, down", format_lag(replica.behind)))
         }

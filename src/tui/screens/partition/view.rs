@@ -171,8 +171,8 @@ fn summary_pieces(theme: &Theme, detail: &PartitionDetailView, frame: ScreenLayo
         styled(format_broker_ids(&detail.isr), isr_style),
     ]);
     if in_sync.is_metadata_outdated() {
-        let source = if is_narrow { "," } else { " in the metadata," };
-        pieces.extend([styled(source, dim), styled(format!(" {} running", in_sync.running), count_style)]);
+        let source = if is_narrow { "" } else { " in the metadata" };
+        pieces.extend([styled(source, dim), styled(format!(" ({} running)", in_sync.running), count_style)]);
     }
     if !is_narrow {
         let min_isr = if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() };

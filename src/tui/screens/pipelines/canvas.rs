@@ -251,7 +251,7 @@ fn draw_traffic_labels(
         if (line.reads && !is_last) || (!line.reads && !is_first) {
             continue;
         }
-        let text = match (waits, edge.waits, edge.records_per_s) {
+        let text = match (waits, edge.waits.current(), edge.records_per_s) {
             (true, Some(waits), _) => format!("{} wait", format_count(waits)),
             (_, _, Some(rate)) => format!("{}/s", format_lag(rate)),
             _ => continue,

@@ -118,10 +118,12 @@ fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> No
         let text = format!("{records} records in {}, the oldest for {age}", bottleneck.topic);
         lines.push(("waiting", text, ColorRole::Lag));
     }
-    for (edge, stale) in one.reads.iter().filter_map(|edge| Some((edge, edge.stale_lag?))) {
-        let records = format_count(stale.records);
-        let age = format_duration(stale.age_ms);
-        lines.push(("last lag", format!("{records} records in {}, {age} ago", edge.topic), ColorRole::Dim));
+    for edge in one.reads.iter().filter(|edge| edge.waits.is_pending()) {
+        lines.push((
+            "last lag",
+            format!("{}: {}", edge.topic, edge.waits.format(|lag| pluralize(lag, "record"))),
+            ColorRole::Dim,
+        ));
     }
     if one.throttle_ms > 0 {
         let text = format!("for up to {}: it has used up a quota", format_duration(one.throttle_ms));
@@ -201,7 +203,7 @@ pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &
         Column::name("", |row: &TrafficRow<'_>| Cell::new(row.other, ColorRole::Text)).preferring(30),
         number("RECORDS/S", |edge| edge.records_per_s, format_count),
         number("BYTES/S", |edge| edge.bytes_per_s, format_bytes).priority(2),
-        number("LAG", |edge| edge.waits, format_count),
+        number("LAG", |edge| edge.waits.current(), format_count),
         number("AGE", |edge| edge.age_ms, format_duration).priority(1),
     ];
     List::new(columns, rows).titled(Panel::new("Traffic")).draw(pen, area);

@@ -1,6 +1,6 @@
 //! The headline of the Pipelines screen while there is no finding.
 
-use crate::headline::sentence::{StatusHeadline, new_headline, plain_span, strong_span};
+use crate::headline::sentence::{StatusHeadline, new_headline, strong_span};
 use crate::numbers::{format_count, pluralize};
 use kafkarium_view::{ClusterView, PipelineGraph};
 
@@ -18,16 +18,6 @@ fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
     let applications = pluralize(pipelines.applications.len() as u64, "application");
     let topics = pluralize(pipelines.topics.len() as u64, "topic");
     let rate: u64 = pipelines.topics.iter().map(|topic| topic.records_per_s).sum();
-    let short = || strong_span(format!("{applications}, {topics}, {} records/s.", format_count(rate)));
-    Some(new_headline(
-        "HEALTHY",
-        [
-            vec![short()],
-            vec![short(), plain_span(" Every application keeps up.")],
-            vec![
-                strong_span(format!("{applications} and {topics} pass {} records/s on. ", format_count(rate))),
-                plain_span("Every application reads as fast as it is offered records."),
-            ],
-        ],
-    ))
+    let sentence = vec![strong_span(format!("{applications}, {topics}, {} records/s.", format_count(rate)))];
+    Some(new_headline("HEALTHY", [sentence.clone(), sentence.clone(), sentence]))
 }

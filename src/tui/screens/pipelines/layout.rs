@@ -81,7 +81,7 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
         let busy = |number: &usize| {
             let one = &pipelines.applications[*number];
             let edges = one.reads.iter().chain(&one.writes);
-            let waits = edges.clone().filter_map(|edge| edge.waits).max();
+            let waits = edges.clone().filter_map(|edge| edge.waits.current()).max();
             std::cmp::Reverse((waits, edges.filter_map(|edge| edge.records_per_s).sum::<u64>()))
         };
         applications.sort_by_key(busy);

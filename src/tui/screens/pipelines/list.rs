@@ -124,7 +124,7 @@ fn columns(pipelines: &PipelineGraph) -> Vec<Column<'_, PipelineTreeRow>> {
             Cell::new(rate.unwrap_or_default(), ColorRole::Sync)
         }),
         Column::number("LAG", |row: &PipelineTreeRow| {
-            let lag = row_summary(pipelines, row).0.and_then(|edge| edge.waits).filter(|lag| *lag > 0);
+            let lag = row_summary(pipelines, row).0.and_then(|edge| edge.waits.current()).filter(|lag| *lag > 0);
             Cell::new(lag.map(format_count).unwrap_or_default(), ColorRole::Lag)
         })
         .at_least(6),

@@ -240,7 +240,7 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
             ],
             vec![
                 strong_span(format!("Voter {leader} has been the active controller for {since}, in epoch {epoch}. ")),
-                plain_span(format!("All {voters} voters follow; {may} before changes stop.")),
+                plain_span(format!("Of {voters} voters {may} before changes stop.")),
             ],
         ],
     );

@@ -5,8 +5,8 @@
 use crate::glyphs;
 use crate::list::{Cell, Column, List};
 use crate::model::Model;
-use crate::numbers::{format_duration, format_offset, format_round_duration, pluralize};
-use crate::pen::{Pen, styled, width, wrap};
+use crate::numbers::{format_duration, format_offset, format_round_duration};
+use crate::pen::{Pen, styled, width};
 use crate::screen::Screen;
 use crate::theme::ColorRole;
 use crate::widgets::panel::Panel;
@@ -43,66 +43,12 @@ pub(super) fn draw_quorum_lists(
     let right = Rect { x: left.right() + 2, width: area.width.saturating_sub(left.width + 2), ..area };
     let ribbon_rows = if area.height >= 10 { 3 } else { 2 };
     draw_controller_history(pen, view, quorum, Rect { height: ribbon_rows, ..left });
-    let mut y = left.y + ribbon_rows;
-    let rows = if area.height >= 10 { 3 } else { 2 };
-    let texts = controller_impact_texts(view, quorum).map(|text| wrap(&text, left.width));
-    let fits = texts.iter().find(|lines| lines.len() <= rows).unwrap_or(&texts[2]);
-    for line in fits.iter().take(rows) {
-        pen.draw_text(left.x, y, left.width, line, pen.theme.fg(ColorRole::Dim));
-        y += 1;
-    }
+    let y = left.y + ribbon_rows + 1;
     // Brokers do not report the requests between them to clients.
     if y + 2 <= left.bottom() && view.host.attached.is_none() {
         draw_in_flight_requests(pen, quorum, Rect { y, height: left.bottom() - y, ..left });
     }
     draw_records_or_votes(pen, model, view, quorum, right);
-}
-
-/// What needs a controller, and what does not, in three lengths, the longest first.
-fn controller_impact_texts(view: &ClusterView, quorum: &QuorumView) -> [String; 3] {
-    let open =
-        quorum.replicas.iter().map(|replica| replica.uncommitted_record_count(quorum.committed)).max().unwrap_or(0);
-    if view.health.election.is_none() {
-        let state = match open {
-            0 => "Every record is committed.".to_owned(),
-            open => format!("{} not committed yet.", pluralize(open, "record")),
-        };
-        let leader = "The leader of the quorum is the active controller: it alone changes metadata.";
-        return [format!("{state} {leader}"), leader.to_owned(), state];
-    }
-    if view.totals.no_leader > 0 {
-        return leaderless_partition_texts(view);
-    }
-    let mut waiting = Vec::new();
-    if open > 0 {
-        waiting.push(format!("{} to be committed", pluralize(open, "record")));
-    }
-    let waiting = if waiting.is_empty() { String::new() } else { format!(" Waiting: {}.", waiting.join(", ")) };
-    [
-        format!(
-            "Without a controller, brokers still serve reads and writes. Only changes of metadata wait: \
-             leaders, ISR, topics.{waiting}"
-        ),
-        format!("Reads and writes continue. Only metadata changes wait.{waiting}"),
-        "Reads and writes continue; metadata changes wait.".to_owned(),
-    ]
-}
-
-/// Partitions have no leader, and without a controller they do not get one.
-fn leaderless_partition_texts(view: &ClusterView) -> [String; 3] {
-    let gone = view.totals.no_leader;
-    let all = view.totals.partitions;
-    let partitions = pluralize(u64::from(gone), "partition");
-    let have = if gone == 1 { "has" } else { "have" };
-    let others =
-        if gone < all { " The others can be read, and writes continue where every in-sync replica is up." } else { "" };
-    [
-        format!(
-            "{partitions} {have} no leader, and only a controller can elect one: reads and writes fail there.{others}"
-        ),
-        format!("{partitions} {have} no leader, and only a controller can elect one.{others}"),
-        format!("{partitions} {have} no leader until there is a controller."),
-    ]
 }
 
 fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, area: Rect) {

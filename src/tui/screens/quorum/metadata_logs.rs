@@ -135,10 +135,7 @@ pub(super) fn draw_metadata_logs(
     let cells = area.width.saturating_sub(NAME_CELLS + note_cells + 2).max(8);
     let axis = MetadataLogAxis::new(quorum, x, cells);
     let newest = format!("newest {}, coloured by epoch", pluralize(axis.count.unsigned_abs(), "record"));
-    let rule = "a vote goes only to a log at least as complete";
-    let long = format!("{newest}   {rule}");
-    let details = if width(&long) + 20 <= area.width { long } else { newest };
-    let details = [styled(details, theme.fg(ColorRole::Dim))];
+    let details = [styled(newest, theme.fg(ColorRole::Dim))];
     pen.draw_heading(area, area.y, "Metadata log", &details);
     let mut y = area.y + 1;
     if bordered || area.height as usize > shape.lanes + 1 {
@@ -305,18 +302,6 @@ fn draw_epoch_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: Metada
     }
 }
 
-/// Whether it can win an election: a voter votes only for a log that is at least as complete as its own (Raft §5.4.1).
-fn election_eligibility(replica: &QuorumMemberView, quorum: &QuorumView) -> (String, ColorRole) {
-    let length = |replica: &QuorumMemberView| (replica.epochs.last().map_or(0, |(epoch, _)| *epoch), replica.log_end);
-    let voters = quorum.replicas.iter().filter(|other| other.is_voter);
-    let may_vote = voters.filter(|other| length(other) <= length(replica)).count();
-    if may_vote >= quorum.needed {
-        (format!("{} may win", glyphs::DONE), ColorRole::Sync)
-    } else {
-        ("too short to win".to_owned(), ColorRole::Lag)
-    }
-}
-
 /// The notes on a log, the most important first.
 fn replica_notes(replica: &QuorumMemberView, quorum: &QuorumView, role: ColorRole) -> Vec<(String, ColorRole)> {
     let mut notes = Vec::new();
@@ -334,17 +319,10 @@ fn replica_notes(replica: &QuorumMemberView, quorum: &QuorumView, role: ColorRol
     if open > 0 && replica.cut_at.is_none() {
         notes.push((format!("{open} not committed"), if role == ColorRole::Sync { ColorRole::Dim } else { role }));
     }
-    if replica.reach == QuorumReachability::Minority {
-        let text = if replica.cut_from.is_empty() { "too few run" } else { "reaches too few" };
-        notes.push((text.to_owned(), ColorRole::Dead));
-    }
     match replica.behind {
         Some(0) if replica.state == QuorumState::Leader => notes.push(("leads".to_owned(), ColorRole::Dim)),
         Some(0) => notes.push(("lag 0".to_owned(), ColorRole::Dim)),
         Some(behind) => notes.push((format!("lag {behind}"), ColorRole::Lag)),
-        None if replica.is_voter && replica.reach != QuorumReachability::Down => {
-            notes.push(election_eligibility(replica, quorum))
-        }
         None => {}
     }
     if let Some(end) = replica.snapshot_end {
@@ -364,7 +342,7 @@ pub(super) fn replica_glyph(replica: &QuorumMemberView) -> (&'static str, ColorR
         (QuorumReachability::Minority, _) if !replica.cut_from.is_empty() => (glyphs::DEAD, ColorRole::Dead, "cut off"),
         (_, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Lead, "controller"),
         (_, QuorumState::Candidate) => (glyphs::VOTER, ColorRole::Lead, "candidate"),
-        (_, QuorumState::Prospective) => (glyphs::VOTER, ColorRole::Lead, "asks first"),
+        (_, QuorumState::Prospective) => (glyphs::VOTER, ColorRole::Lead, "prospective"),
         (_, QuorumState::Follower) => (glyphs::ALIVE, ColorRole::Sync, "follows"),
         (_, QuorumState::Observer) => (glyphs::ALIVE, ColorRole::Sync, "observes"),
         (_, QuorumState::Unattached) => (glyphs::OUT_OF_SYNC, ColorRole::Lag, "knows no leader"),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! ╭╌ ✕ broker 1 cut off ╌╌╌╌╌╌╮ ╭─ ● broker 2 follows ──────╮ ╭─ ☆ broker 3 candidate ────╮
-//! ╎ thinks it leads 11        ╎ │ follows 1                 │ │ stands for epoch 12       │
+//! ╎ leads epoch 11            ╎ │ follows 1                 │ │ stands for epoch 12       │
 //! ╰╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╯ ╰───────────────────────────╯ ╰───────────────────────────╯
 //! Votes for epoch 12 ───────────────────────────────────────────────── majority = 2 of 3
 //! 1 of 2 needed ▆▆▆▆▆ ✓ 3 ▆▆▆▆▆▆▆ ? 2, asked            ┃ – 1, link is cut
@@ -130,7 +130,7 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
         (QuorumReachability::Down | QuorumReachability::Suspended, _) => "no answer".to_owned(),
         (QuorumReachability::Unknown, _) => "no controller reports it".to_owned(),
         (_, QuorumState::Unknown) => "reads its log".to_owned(),
-        (QuorumReachability::Minority, QuorumState::Leader) => format!("thinks it leads {epoch}, {}", left("resigns")),
+        (QuorumReachability::Minority, QuorumState::Leader) => format!("leads epoch {epoch}, {}", left("resigns")),
         (_, QuorumState::Leader) => {
             let since = quorum.terms.iter().rev().find(|term| term.leader == replica.broker);
             let since = since.map(|term| format_duration(view.at_ms.saturating_sub(term.from_ms)));
@@ -138,11 +138,11 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
         }
         (_, QuorumState::Candidate) => match &replica.timer {
             Some(timer) if timer.why == "election backoff" => {
-                format!("did not win {epoch}, {}", left("tries again"))
+                format!("did not win epoch {epoch}, {}", left("tries again"))
             }
             _ => format!("is a candidate in epoch {epoch}"),
         },
-        (_, QuorumState::Prospective) => format!("asks for pre-votes in {}", epoch + 1),
+        (_, QuorumState::Prospective) => format!("asks for pre-votes for epoch {}", epoch + 1),
         (_, QuorumState::Follower | QuorumState::Observer) => {
             let leader = replica.leader.map_or_else(|| UNKNOWN.to_owned(), |leader| leader.to_string());
             match is_slow && replica.is_voter && replica.timer.is_some() {
@@ -150,14 +150,7 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
                 false => format!("follows {leader}"),
             }
         }
-        (_, QuorumState::Unattached | QuorumState::Resigned) => {
-            let voted = match replica.voted_for {
-                _ if replica.state == QuorumState::Resigned => format!("resigned in epoch {epoch}"),
-                Some(other) => format!("voted for {other} in {epoch}"),
-                None => format!("has not voted in {epoch}"),
-            };
-            if replica.timer.is_some() { format!("{voted}, {}", left("candidate")) } else { voted }
-        }
+        (_, QuorumState::Unattached | QuorumState::Resigned) => format!("in epoch {epoch}"),
     }
 }
 
@@ -405,10 +398,7 @@ fn draw_ballot_bar(
     let has = styled(ballot.granted_count().to_string(), theme.bold(granted));
     let of = styled(format!(" of {}", needed.1), theme.fg(ColorRole::Text));
     let tally = match many {
-        true => {
-            let what = if ballot.is_pre_vote { "pre" } else { "for" };
-            vec![styled(format!("{what} {}  ", ballot.candidate), theme.fg(ColorRole::Text)), has, of]
-        }
+        true => vec![styled(format!("{}: ", ballot.candidate), theme.fg(ColorRole::Text)), has, of],
         false if ballot.is_won => {
             vec![has, styled(format!(" of {} voted", ballot.votes.len()), theme.fg(ColorRole::Dim))]
         }
@@ -428,13 +418,7 @@ fn draw_ballot_bar(
             }
             VoterAnswer::Granted => (format!("{} {name}", glyphs::DONE), theme.badge_style(granted), granted),
             VoterAnswer::Requested => (format!("? {voter}, asked"), theme.bold(ColorRole::Lag), ColorRole::LagLow),
-            VoterAnswer::Unknown if *voter == ballot.candidate => {
-                (format!("? {voter}, being written"), theme.bold(ColorRole::Lag), ColorRole::LagLow)
-            }
-            VoterAnswer::Unknown if ballot.is_won => {
-                (format!("· {voter}, was not needed"), theme.fg(ColorRole::Dim), ColorRole::Line)
-            }
-            VoterAnswer::Unknown => (format!("· {voter}, not asked yet"), theme.fg(ColorRole::Dim), ColorRole::Line),
+            VoterAnswer::Unknown => (format!("· {voter}"), theme.fg(ColorRole::Dim), ColorRole::Line),
             VoterAnswer::Refused(reason) => {
                 (format_rejected_vote(*voter, reason, cells), theme.fg(ColorRole::Dead), ColorRole::DeadLow)
             }

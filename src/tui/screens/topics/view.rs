@@ -17,13 +17,13 @@ use crate::layout::ScreenLayout;
 use crate::list::{Cell, Column, List, ListFocus, ListOrder};
 use crate::model::Model;
 use crate::numbers::{
-    UNKNOWN, format_count, format_duration_with_days, format_lag, format_offset, format_size, mark_lower_bound,
-    pluralize,
+    UNKNOWN, format_count, format_duration_with_days, format_lag, format_offset, format_size, pluralize,
 };
 use crate::pen::{Pen, wrap};
 use crate::theme::ColorRole;
 use crate::widgets::panel::{Panel, inside, stack};
 use crate::widgets::sparkline;
+use kafkarium_view::Measured;
 use kafkarium_view::{
     ClusterView, PartitionSeverity, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicListView, TopicRow,
     TopicSort,
@@ -52,9 +52,8 @@ fn topic_columns<'a>(has_unmeasured_groups: bool) -> Vec<Column<'a, &'a TopicRow
         Column::number("PARTITIONS", move |row: &&TopicRow| count(row.partitions)).sortable(),
         Column::number("RECORDS", |row: &&TopicRow| Cell::number(row.records, format_count, ColorRole::Text)),
         Column::number("LAG", move |row: &&TopicRow| {
-            let role = if row.lag.is_some_and(|lag| lag.is_stale) { ColorRole::Dim } else { ColorRole::Text };
-            let format = |records| mark_lower_bound(format_lag(records), has_unmeasured_groups);
-            Cell::number(row.lag.map(|lag| lag.records), format, role)
+            let of_other_groups = has_unmeasured_groups.then_some(Measured::Unknown);
+            Cell::measured(Measured::max([row.lag].into_iter().chain(of_other_groups)), format_lag, ColorRole::Text)
         })
         .at_least(5),
         Column::number("REPLICAS", move |row: &&TopicRow| count(row.replicas)).priority(3),
@@ -98,7 +97,7 @@ fn draw_rate_history(pen: &mut Pen<'_>, row: &&TopicRow, area: Rect) {
 fn topic_health(row: &TopicRow) -> (&'static str, ColorRole, String) {
     match row.severity {
         PartitionSeverity::NoLeader => (glyphs::DEAD, ColorRole::Dead, format!("{} without leader", row.no_leader)),
-        PartitionSeverity::Stalled => (glyphs::ATTENTION, ColorRole::Lag, format!("stalled on {}", row.stalled)),
+        PartitionSeverity::Stalled => (glyphs::ATTENTION, ColorRole::Lag, format!("{} stalled", row.stalled)),
         PartitionSeverity::MissingCopy => {
             (glyphs::OUT_OF_SYNC, ColorRole::Lag, format!("{} under-replicated", row.under_replicated))
         }

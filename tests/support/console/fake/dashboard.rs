@@ -45,7 +45,7 @@ pub(crate) fn group_summaries(groups: GroupsScreenData) -> GroupSummaries {
     let rows = groups.rows.into_iter().map(|row| GroupSummary {
         waiting_records: None,
         topics: vec!["orders".into()],
-        age: row.lag.map(|lag| lag / 400 * 2_000).filter(|ms| *ms > 0).map(RecordAge::Measured),
+        age_ms: row.lag.value().map(|lag| lag / 400 * 2_000).filter(|ms| *ms > 0).into(),
         trend: match row.state {
             GroupState::Preparing => GroupLagTrend::Behind,
             GroupState::Empty => GroupLagTrend::Idle,

@@ -15,11 +15,10 @@ fn partition(topic: &str, number: i32, committed: i64, end: i64, owner: Option<u
         stalled_ms: 0,
         name: PartitionName::new(topic, number),
         committed: Some(committed),
-        end: Some(end),
-        is_end_last_known: false,
+        end: Measured::Current(end.unsigned_abs()),
         owner,
         follower: None,
-        age: Some(if lag * 5 < 60_000 { RecordAge::Measured(lag * 5) } else { RecordAge::AtLeast(60_000) }),
+        age_ms: if lag * 5 < 60_000 { Measured::Current(lag * 5) } else { Measured::AtLeast(60_000) },
         lag_history: (0..20).map(|n| lag * (3 + n * n % 5) / 8 + if n > 17 { lag } else { 0 }).collect(),
     }
 }
@@ -101,8 +100,8 @@ fn classic_group(now_ms: u64) -> GroupDetail {
 fn share_partition(number: i32) -> GroupPartitionView {
     GroupPartitionView {
         committed: None,
-        end: None,
-        age: None,
+        end: Measured::Unknown,
+        age_ms: Measured::Unknown,
         lag_history: Vec::new(),
         ..partition("pictures", number, 0, 0, None)
     }
@@ -220,14 +219,11 @@ fn rack_aware_group(now_ms: u64) -> GroupDetail {
 pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario) -> GroupsScreenData {
     let mut rows = Vec::new();
     if !matches!(scene, Scenario::Empty | Scenario::Starting) {
-        let row = |name: &str, state, members, lag| GroupRow {
+        let row = |name: &str, state, members, lag: Option<u64>| GroupRow {
             name: Arc::from(name),
             state,
-            members: Some(members),
-            lag,
-            is_lag_lower_bound: false,
-            stale_lag: None,
-            is_lag_awaited: false,
+            members: Measured::Current(members),
+            lag: lag.into(),
             is_stuck: false,
             lag_history: (0..request.spark_samples as u64).map(|n| n * n % 7 * lag.unwrap_or(0) / 7).collect(),
         };
@@ -247,7 +243,7 @@ pub(crate) fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario)
     let known = rows.len();
     rows.retain(|row| row.name.contains(&request.filter));
     if request.by_lag {
-        rows.sort_by_key(|row| std::cmp::Reverse(row.lag));
+        rows.sort_by_key(|row| std::cmp::Reverse(row.lag.value()));
     }
     let total = rows.len();
     let selected_index = rows.iter().position(|row| request.selected.as_ref() == Some(&row.name)).unwrap_or(0);

@@ -552,7 +552,7 @@ impl FakeCluster {
     fn groups(&self, request: &GroupsViewParameters) -> GroupsScreenData {
         let mut groups = groups::view(request, NOW_MS, self.scenario);
         if self.attached.as_ref().is_some_and(|attached| attached.is_loading) {
-            groups.rows.iter_mut().for_each(|row| (row.lag, row.is_lag_awaited) = (None, true));
+            groups.rows.iter_mut().for_each(|row| row.lag = kafkarium_view::Measured::Awaited);
         }
         groups
     }
@@ -573,7 +573,7 @@ impl ConsoleBackend for FakeCluster {
             recorded: self.has_recording.then(|| recording_range(None)),
             pipelines: request.pipelines.map(|_| Box::new(pipelines::view())),
             partition_detail: detail.and_then(|request| xray::view(request, self.scenario)),
-            link_faults: request.faults.clone().filter(|_| self.link_faults).map(faults::view),
+            link: request.link.filter(|_| self.link_faults).map(faults::link_view).map(Box::new),
             groups: request.groups.as_ref().map(|request| self.groups(request)),
             topics: request.topics.as_ref().map(|request| topics::view(request, self.scenario)),
             group_summaries: request.group_summaries.map(|count| self.group_summaries(count)),
@@ -665,7 +665,7 @@ impl ConsoleBackend for FakeCluster {
             }
             _ => return None,
         };
-        Some(PredictedCommandEffect { severity, text: text.into() })
+        Some(PredictedCommandEffect::new(severity, text))
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {

@@ -9,7 +9,7 @@ fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>
         topic: Arc::from(topic),
         records_per_s: Some(records_per_s),
         bytes_per_s,
-        waits,
+        waits: waits.into(),
         age_ms,
         ..PipelineEdge::default()
     }

@@ -61,7 +61,7 @@ fn failover_row(index: usize, request: &TopicsViewRequest) -> TopicRow {
     let wave = |sample: u64| records_per_s * (7 + (sample * 5 + index as u64) % 4) / 10;
     TopicRow {
         records: Some(12_840),
-        lag: None,
+        lag: Measured::Unknown,
         name: Arc::from(name),
         internal: false,
         severity,
@@ -103,7 +103,7 @@ pub(crate) fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicListVie
         rate_history: (0..request.spark_samples as u64).map(|sample| sample * 7 % 5 * index as u64).collect(),
         bytes: Some(1_000_003 * index as u64),
         records: Some(4_100 * index as u64),
-        lag: None,
+        lag: Measured::Unknown,
         cleanup: "delete".into(),
         changed: 0,
         has_settings: true,

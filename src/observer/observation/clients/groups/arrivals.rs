@@ -3,7 +3,7 @@
 //! Invariant: an age is measured or a lower bound, never extrapolated. It is computed for the time of a view, so it keeps rising
 //! while no broker reports.
 
-use kafkarium_view::RecordAge;
+use kafkarium_view::Measured;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -24,9 +24,9 @@ pub(crate) struct Arrival {
 }
 
 impl Arrival {
-    pub(crate) fn age(self, now_ms: u64) -> RecordAge {
+    pub(crate) fn age(self, now_ms: u64) -> Measured {
         let age_ms = now_ms.saturating_sub(self.at_ms);
-        if self.is_observed { RecordAge::Measured(age_ms) } else { RecordAge::AtLeast(age_ms) }
+        if self.is_observed { Measured::Current(age_ms) } else { Measured::AtLeast(age_ms) }
     }
 }
 
@@ -105,15 +105,15 @@ mod tests {
         arrivals
     }
 
-    fn age(arrivals: &Arrivals, offset: i64, now_ms: u64) -> Option<RecordAge> {
+    fn age(arrivals: &Arrivals, offset: i64, now_ms: u64) -> Option<Measured> {
         arrivals.of(offset).map(|arrival| arrival.age(now_ms))
     }
 
     #[test]
     fn an_age_rises_after_the_last_write_and_is_a_bound_for_earlier_records() {
         let arrivals = arrivals(30);
-        assert_eq!(age(&arrivals, 0, 200_000), Some(RecordAge::AtLeast(200_000)));
-        assert_eq!(age(&arrivals, 105, 200_000), Some(RecordAge::Measured(190_000)));
+        assert_eq!(age(&arrivals, 0, 200_000), Some(Measured::AtLeast(200_000)));
+        assert_eq!(age(&arrivals, 105, 200_000), Some(Measured::Current(190_000)));
         assert_eq!(age(&arrivals, 300, 200_000), None);
     }
 
@@ -123,7 +123,8 @@ mod tests {
         assert_eq!(arrivals.0.len(), ARRIVALS_MAX);
         for second in (1..3_590_u64).step_by(7) {
             let true_ms = 3_600_000 - second * 1_000;
-            let shown_ms = age(&arrivals, second.cast_signed() * 10, 3_600_000).expect("it waits").ms();
+            let shown_ms =
+                age(&arrivals, second.cast_signed() * 10, 3_600_000).and_then(Measured::value).expect("it waits");
             assert!((true_ms..true_ms * 5 / 4 + RESOLUTION_MS).contains(&shown_ms), "{true_ms}: {shown_ms}");
         }
     }
@@ -133,6 +134,6 @@ mod tests {
         let mut arrivals = arrivals(10);
         arrivals.sample(0, Arrival { at_ms: 20_000, end: 35, is_observed: true });
         arrivals.sample(35, Arrival { at_ms: 21_000, end: 50, is_observed: true });
-        assert_eq!(age(&arrivals, 35, 22_000), Some(RecordAge::Measured(1_000)));
+        assert_eq!(age(&arrivals, 35, 22_000), Some(Measured::Current(1_000)));
     }
 }

@@ -67,6 +67,11 @@ impl CommitHistory {
         }
     }
 
+    /// How many of the last commits came after a time.
+    pub(super) fn count_since(&self, since_ms: u64) -> usize {
+        self.commits.iter().flatten().filter(|commit| commit.at_ms > since_ms).count()
+    }
+
     /// Starts the wait again, because the partition has a new member.
     pub(super) fn restart_wait(&mut self) {
         self.waiting = None;

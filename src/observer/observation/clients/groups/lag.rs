@@ -10,7 +10,7 @@ use super::{
 };
 use crate::meter::TimeSeriesRing;
 use kafkarium_base::groups::{SHARE_GROUP_TYPE, lag};
-use kafkarium_view::{FIRST_COMMIT_TIMEOUT_MS, GroupState, PartitionName, RecordAge, STUCK_AFTER_MS, StaleLag};
+use kafkarium_view::{FIRST_COMMIT_TIMEOUT_MS, GroupState, Measured, PartitionName, STUCK_AFTER_MS};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -136,9 +136,9 @@ impl ObservedGroups {
         self.known.get(name).is_some_and(|known| known.has_stale_offsets(now_ms))
     }
 
-    /// The last known lag of a group, if it is too old to describe the present.
-    pub(crate) fn stale_lag(&self, name: &str, now_ms: u64) -> Option<StaleLag> {
-        self.known.get(name).and_then(|known| known.stale_lag(known.lag, now_ms))
+    /// The last known lag of a group whose offsets are too old to describe the present.
+    pub(crate) fn old_lag(&self, name: &str, now_ms: u64) -> Measured {
+        self.known.get(name).map_or(Measured::Unknown, |known| known.as_old(known.lag, now_ms))
     }
 
     /// The records that were deleted before a group read them.
@@ -162,9 +162,9 @@ impl ObservedGroups {
         found.into_iter().take(limit).map(|(name, _)| Arc::clone(name)).collect()
     }
 
-    /// The age of the oldest record that waits for a group; `None` if none does, or if that is unknown.
-    pub(crate) fn oldest_record_age(&self, name: &str, now_ms: u64) -> Option<RecordAge> {
-        self.known.get(name)?.oldest_record_age(now_ms)
+    /// The age of the oldest record that waits for a group, in milliseconds; unknown if none does.
+    pub(crate) fn oldest_record_age(&self, name: &str, now_ms: u64) -> Measured {
+        self.known.get(name).map_or(Measured::Unknown, |known| known.oldest_record_age(now_ms))
     }
 
     /// The lag of a group in each partition with a known lag.
@@ -187,10 +187,10 @@ impl ObservedGroups {
 }
 
 impl ObservedGroup {
-    /// A lag from its last measurement with its age, if that is too old to describe the present.
-    pub(super) fn stale_lag(&self, records: Option<u64>, now_ms: u64) -> Option<StaleLag> {
-        let measured_ms = self.measured_ms.filter(|_| self.has_stale_offsets(now_ms))?;
-        Some(StaleLag { records: records?, age_ms: now_ms - measured_ms })
+    /// A lag from its last measurement, with the age of that.
+    pub(super) fn as_old(&self, records: Option<u64>, now_ms: u64) -> Measured {
+        let age_ms = self.measured_ms.map(|measured_ms| now_ms.saturating_sub(measured_ms));
+        records.map_or(Measured::Awaited, |value| Measured::Old { value, age_ms })
     }
 
     /// Whether its offsets were reported too long ago to describe the present.
@@ -245,6 +245,8 @@ impl ObservedGroup {
             self.checked_at = slot;
             self.judge_progress(at_ms);
         }
+        // A group that has caught up does not wait for the next check.
+        self.is_lag_growing &= self.lag >= Some(GROWING_LAG_MIN);
     }
 
     /// The lag in each partition with a committed offset or records of a share group, if its end is known.
@@ -360,7 +362,12 @@ impl ObservedGroup {
 
     /// Whether consumers commit without being members, because they assign partitions to themselves.
     pub(super) fn commits_without_members(&self, now_ms: u64) -> bool {
-        self.active_ms.is_some_and(|ms| ms > self.since_ms && now_ms < ms + 2 * self.usual_delay_ms())
+        let has_committed =
+            self.active_ms.is_some_and(|ms| ms > self.since_ms && now_ms < ms + 2 * self.usual_delay_ms());
+
+        // The last commit of a member can take effect after its session has ended, so one commit proves no consumer.
+        let had_members = self.rebalances.iter().any(|rebalance| rebalance.generation.is_some());
+        has_committed && (!had_members || self.commits.values().any(|commits| commits.count_since(self.since_ms) > 1))
     }
 
     /// Whether its lag rises by more than its commit interval explains.
@@ -469,10 +476,10 @@ impl ObservedGroup {
             && self.owners.keys().any(|key| self.overdue_ms(key) > 0)
     }
 
-    /// The age of the record at a position; `None` if it is unknown.
-    pub(super) fn record_age(&self, name: &PartitionName, position: i64, end: i64, now_ms: u64) -> Option<RecordAge> {
+    /// The age of the record at a position, in milliseconds; `None` if it is unknown.
+    pub(super) fn record_age(&self, name: &PartitionName, position: i64, end: i64, now_ms: u64) -> Option<Measured> {
         if position >= end {
-            return Some(RecordAge::Measured(0));
+            return Some(Measured::Current(0));
         }
 
         // An attached console reads the position now and then. The group may have committed the record since.
@@ -491,36 +498,38 @@ impl ObservedGroup {
         let history = self.histories.get(&key)?.newest_samples(PARTITION_SAMPLES);
         let samples_ago = history.iter().rev().position(|sample| sample.end <= position)?;
         let is_current = !self.had_last_known_end && now_ms < self.checked_at_ms() + 2 * PARTITION_SAMPLE_MS;
-        is_current.then_some(RecordAge::Measured(samples_ago as u64 * PARTITION_SAMPLE_MS))
+        is_current.then_some(Measured::Current(samples_ago as u64 * PARTITION_SAMPLE_MS))
     }
 
-    /// The age of the oldest record that waits in the topics that it reads; `None` if none does, or if that is unknown.
-    pub(super) fn oldest_record_age(&self, now_ms: u64) -> Option<RecordAge> {
+    /// The age of the oldest record that waits in the topics that it reads; unknown if none does.
+    pub(super) fn oldest_record_age(&self, now_ms: u64) -> Measured {
         let waiting = self.histories.iter().filter(|((topic, _), _)| self.is_subscribed_to(topic));
         let ages = waiting.filter_map(|((topic, partition), history)| {
             let newest = history.newest_samples(1).pop().filter(|newest| newest.lag > 0)?;
             let name = PartitionName { topic: Arc::clone(topic), partition: *partition };
             self.record_age(&name, newest.position(), newest.end, now_ms)
         });
-        ages.reduce(RecordAge::older)
+        Measured::max(ages)
     }
 
     /// The age of the oldest record that waits in some partitions, unless it is only a bound.
     pub(super) fn oldest_measured_ms(&self, trends: &[PartitionLagTrend], now_ms: u64) -> Option<u64> {
         let end = |trend: &PartitionLagTrend| trend.position.saturating_add_unsigned(trend.lag);
         let ages = trends.iter().filter_map(|trend| self.record_age(&trend.name, trend.position, end(trend), now_ms));
-        match ages.reduce(RecordAge::older)? {
-            RecordAge::Measured(age_ms) => Some(age_ms),
-            RecordAge::AtLeast(_) | RecordAge::AtMost(_) => None,
-        }
+        Measured::max(ages).current()
     }
 
     /// Its lag now. Without a coordinator it is not sampled, but its offsets cannot change while records still arrive.
-    pub(super) fn current_lag(&self, context: &dyn ObservedGroupLookups) -> Option<u64> {
-        if self.current_state(context) != GroupState::NoCoordinator || self.is_share_group() {
-            return self.lag;
-        }
-        self.current_samples(context).iter().map(|(_, sample)| sample.lag).reduce(|sum, lag| sum + lag)
+    pub(super) fn current_lag(&self, context: &dyn ObservedGroupLookups) -> Measured {
+        let lag = if self.current_state(context) != GroupState::NoCoordinator || self.is_share_group() {
+            self.lag
+        } else {
+            self.current_samples(context).iter().map(|(_, sample)| sample.lag).reduce(|sum, lag| sum + lag)
+        };
+        lag.map_or(
+            Measured::Unknown,
+            if self.has_last_known_end(context) { Measured::AtLeast } else { Measured::Current },
+        )
     }
 
     /// Whether its lag counts up to the last known high watermark of a partition, or leaves out a partition that no broker reports.

@@ -30,7 +30,7 @@ use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::telemetry::ClientMetrics;
 use kafkarium_view::{
     GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsScreenData,
-    GroupsViewParameters, GroupsWithoutCoordinator, PartitionName, RebalanceOutcome, StuckGroup,
+    GroupsViewParameters, GroupsWithoutCoordinator, Measured, PartitionName, RebalanceOutcome, StuckGroup,
 };
 use lag::LagSample;
 use serde::{Deserialize, Serialize};
@@ -568,8 +568,7 @@ impl ObservedGroup {
             if self.has_stale_offsets(now_ms) {
                 // Against a newer high watermark, an old offset gives a lag that may be long gone.
                 let last_lag = trends.iter().map(|trend| trend.lag).reduce(|sum, lag| sum + lag);
-                waiting.records = None;
-                waiting.stale = self.stale_lag(last_lag, now_ms);
+                waiting.records = self.as_old(last_lag, now_ms);
             } else {
                 let per_minute = trends.iter().map(|trend| trend.committed_per_min).reduce(|sum, rate| sum + rate);
                 waiting.commits_per_s = per_minute.filter(|_| self.knows_commit_rate()).map(|rate| rate / 60);
@@ -713,12 +712,8 @@ impl ObservedGroup {
         GroupRow {
             name: Arc::clone(name),
             state: self.current_state(context),
-            members: Some(self.snapshot.members.len()),
+            members: Measured::Current(self.snapshot.members.len() as u64),
             lag: self.current_lag(context),
-            is_lag_lower_bound: self.current_state(context) != GroupState::NoCoordinator
-                && self.has_last_known_end(context),
-            stale_lag: None,
-            is_lag_awaited: false,
             is_stuck: self.is_stuck && self.current_state(context) == GroupState::Stable,
             lag_history: self.lag_history.downsample_latest(window_ms, samples.max(1), highest),
         }
@@ -737,19 +732,23 @@ impl ObservedGroup {
             let offsets = self.snapshot.offsets.get(&name.topic);
             let committed = offsets.and_then(|offsets| offsets.get(&name.partition)).map(|committed| committed.offset);
             let end = context.high_watermark(&name.topic, name.partition);
-            let is_end_last_known = !context.has_current_high_watermark(&name.topic, name.partition);
+            let is_current = context.has_current_high_watermark(&name.topic, name.partition);
+            let age_ms = match committed.zip(end) {
+                Some((committed, end)) if committed < end || is_current => {
+                    self.record_age(&name, committed, end, context.now_ms())
+                }
+                _ => None,
+            };
             GroupPartitionView {
                 owner: members.iter().position(|member| member.owns.contains(&name)),
-                is_end_last_known,
                 follower: None,
-                age: committed
-                    .zip(end)
-                    .filter(|(committed, end)| committed < end || !is_end_last_known)
-                    .and_then(|(committed, end)| self.record_age(&name, committed, end, context.now_ms())),
+                age_ms: age_ms.unwrap_or_default(),
                 stalled_ms: self.overdue_ms(&(Arc::clone(&name.topic), name.partition)),
                 lag_history: self.partition_lag_history(&name, samples),
                 committed,
-                end,
+                end: end
+                    .map(i64::unsigned_abs)
+                    .map_or(Measured::Unknown, if is_current { Measured::Current } else { Measured::AtLeast }),
                 name,
             }
         };

@@ -4,7 +4,7 @@
 
 use super::{COMMIT_DELAY_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLE_MS};
 use kafkarium_view::{
-    FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupState, GroupSummaries, GroupSummary, GroupsViewParameters, TopicLag,
+    FIRST_COMMIT_TIMEOUT_MS, GroupLagTrend, GroupState, GroupSummaries, GroupSummary, GroupsViewParameters, Measured,
 };
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +41,7 @@ impl ObservedGroups {
         let rows = ranked.into_iter().map(|(_, known)| GroupSummary {
             row: known.row(&known.snapshot.group, HISTORY_SAMPLES, context),
             topics: known.topics(),
-            age: known.oldest_record_age(now_ms),
+            age_ms: known.oldest_record_age(now_ms),
             trend: known.trend(now_ms),
             cause: None,
             waiting_records: (!known.commits.is_empty() && known.current_state(context) != GroupState::NoCoordinator)
@@ -86,17 +86,26 @@ impl ObservedGroups {
         &self,
         topics: impl Iterator<Item = &'t Arc<str>>,
         now_ms: u64,
-    ) -> BTreeMap<Arc<str>, Option<TopicLag>> {
-        let mut worst: BTreeMap<_, Option<TopicLag>> = topics.map(|topic| (Arc::clone(topic), None)).collect();
+    ) -> BTreeMap<Arc<str>, Measured> {
+        let mut worst: BTreeMap<_, _> = topics.map(|topic| (Arc::clone(topic), Measured::Unknown)).collect();
         for known in self.known.values() {
             for topic in known.snapshot.offsets.keys() {
                 let Some(worst) = worst.get_mut(topic) else { continue };
                 let histories = known.histories.range((Arc::clone(topic), 0)..=(Arc::clone(topic), i32::MAX));
                 let lags = histories.filter_map(|(_, history)| history.newest_samples(1).pop());
 
-                let records = lags.map(|sample| sample.lag).reduce(u64::saturating_add);
-                let lag = records.map(|records| TopicLag { records, is_stale: known.has_stale_offsets(now_ms) });
-                *worst = lag.max(*worst);
+                let Some(records) = lags.map(|sample| sample.lag).reduce(u64::saturating_add) else { continue };
+                if Some(records) <= worst.value() {
+                    continue;
+                }
+
+                *worst = if known.has_stale_offsets(now_ms) {
+                    known.as_old(Some(records), now_ms)
+                } else if known.had_last_known_end {
+                    Measured::AtLeast(records)
+                } else {
+                    Measured::Current(records)
+                };
             }
         }
         worst

@@ -4,7 +4,7 @@ use super::lag::PARTITION_SAMPLE_MS;
 use super::*;
 use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::group::record::CommittedOffset;
-use kafkarium_view::RecordAge;
+use kafkarium_view::Measured;
 use kafkarium_view::{GroupLagTrend, STUCK_AFTER_MS};
 use std::cell::Cell;
 
@@ -94,10 +94,11 @@ fn lag_owners_and_states_are_put_together() {
     );
     let view = groups.view(&request(), &context);
     let row = &view.rows[0];
-    assert_eq!((row.state, row.members, row.lag), (GroupState::Preparing, Some(1), Some(70)));
+    assert_eq!((row.state, row.members.current(), row.lag.current()), (GroupState::Preparing, Some(1), Some(70)));
     let detail = view.detail.expect("the first one");
     assert_eq!((detail.since_ms, detail.stable_until_ms), (2_000, Some(2_000)));
-    let lags: Vec<_> = detail.partitions.iter().map(|one| (one.name.partition, one.lag(), one.owner)).collect();
+    let lags: Vec<_> =
+        detail.partitions.iter().map(|one| (one.name.partition, one.lag().current(), one.owner)).collect();
     assert_eq!(lags, [(0, Some(10), Some(0)), (1, Some(60), None)]);
 }
 
@@ -175,10 +176,10 @@ fn the_time_lag_counts_from_when_the_offset_was_the_end() {
         context.0 += 10;
     }
     let detail = groups.view(&request(), &context).detail.expect("the first one");
-    let behind: Vec<_> = detail.partitions.iter().map(|one| (one.lag(), one.age)).collect();
+    let behind: Vec<_> = detail.partitions.iter().map(|one| (one.lag().current(), one.age_ms)).collect();
     assert_eq!(
         behind,
-        [(Some(100), Some(RecordAge::Measured(16_000))), (Some(150), Some(RecordAge::AtLeast(18_000)))],
+        [(Some(100), Measured::Current(16_000)), (Some(150), Measured::AtLeast(18_000))],
         "the second was there before the first sample"
     );
     assert_eq!(detail.partitions[0].lag_history.last(), Some(&90));
@@ -281,7 +282,7 @@ fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
             offsets.values_mut().for_each(|one| one.offset = committed);
             groups.apply_snapshots(BrokerId(1), second * 1_000, &[snapshot], None, &context);
             let row = &groups.view(&request(), &context).rows[0];
-            assert!(!commits || row.lag == Some(0), "its lag is that of its last report: {:?}", row.lag);
+            assert!(!commits || row.lag == Measured::Current(0), "its lag is that of its last report: {:?}", row.lag);
             stuck_seconds.extend(row.is_stuck.then_some(second));
             context.end += 10;
         }

@@ -151,6 +151,10 @@ impl ClusterCommandHost for SimTimeline {
         self.world().nodes.get(&id).is_some_and(|node| node.config.is_dedicated_controller)
     }
 
+    fn quorum_request_timeout_ms(&self) -> u64 {
+        self.world().nodes.values().next().expect("a cluster has nodes").config.cluster.quorum_request_timeout_ms
+    }
+
     fn list_nodes(&mut self) -> Vec<BrokerListCommandRow> {
         let world = self.world();
         let image = newest_image(world);
