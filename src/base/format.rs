@@ -4,6 +4,7 @@
 //! little while the value changes.
 
 use std::fmt::Display;
+use unicode_width::UnicodeWidthStr;
 
 /// A duration for people: `500 ms`, `2.5 s`, `10 s`, `1 m 30 s`, `12 h`. Minutes have no fractions of a second, hours no seconds.
 pub fn format_duration(milliseconds: u64) -> String {
@@ -108,12 +109,13 @@ pub fn capitalize(text: &str) -> String {
 
 /// Rows under a heading, in columns.
 pub fn format_table(heading: &[&str], rows: &[Vec<String>]) -> String {
-    let width = |column: usize| {
-        rows.iter().map(|row| row[column].chars().count()).chain([heading[column].len()]).max().unwrap_or(0)
-    };
+    let width =
+        |column: usize| rows.iter().map(|row| row[column].width()).chain([heading[column].width()]).max().unwrap_or(0);
     let widths: Vec<usize> = (0..heading.len()).map(width).collect();
     let line = |cells: Vec<&str>| {
-        let cells: Vec<String> = cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
+        let padded =
+            cells.iter().zip(&widths).map(|(cell, width)| format!("{cell}{}", " ".repeat(width - cell.width())));
+        let cells: Vec<String> = padded.collect();
         cells.join("  ").trim_end().to_owned()
     };
     let heading = line(heading.to_vec());
@@ -124,6 +126,12 @@ pub fn format_table(heading: &[&str], rows: &[Vec<String>]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_wide_letter_takes_two_columns_of_a_table() {
+        let rows = [["注文", "1"], ["abc", "2"]].map(|row| row.map(str::to_owned).to_vec());
+        assert_eq!(format_table(&["KEY", "N"], &rows), "KEY   N\n注文  1\nabc   2");
+    }
 
     #[test]
     fn durations_are_formatted_for_people() {

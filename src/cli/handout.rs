@@ -154,23 +154,12 @@ impl HandoutPage {
             ShownLessonPart::Text(paragraph) => self.body.push(paragraph_html(paragraph)),
             ShownLessonPart::Question(question) => self.add_question(question),
             ShownLessonPart::Command { line, output } => {
-                let output = match &line.action {
-                    LessonScriptAction::Command(command)
-                        if command.is_query() || line.must_fail || matches!(**command, Command::Consume(_)) =>
-                    {
-                        output
-                    }
-                    LessonScriptAction::Command(_)
-                    | LessonScriptAction::Advance(_)
-                    | LessonScriptAction::ExpectBroken(_) => "",
-                    LessonScriptAction::Pace(_)
-                    | LessonScriptAction::LessonFocus(_)
-                    | LessonScriptAction::Mark(_)
-                    | LessonScriptAction::Screenshot(_) => {
-                        return;
-                    }
+                let (Some(typed), LessonScriptAction::Command(command)) = (line.typed_command(), &line.action) else {
+                    return;
                 };
-                let lines = format!("<b>$ {}</b>\n{}", escape_xml(&line.text), escape_xml(output));
+                let shows_output = command.is_query() || line.must_fail || matches!(**command, Command::Consume(_));
+                let output = if shows_output { output } else { "" };
+                let lines = format!("<b>$ {}</b>\n{}", escape_xml(typed), escape_xml(output));
                 self.body.push(format!("<pre>{}</pre>", lines.trim_end()));
             }
         }

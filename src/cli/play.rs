@@ -14,10 +14,12 @@ use super::input::{read_answer, read_text_file};
 use super::open::OpenTarget;
 use super::play_attached::AttachedLessonCluster;
 use super::play_recorder::{self, LessonRecorder};
+use super::serve::{bind_control_socket, start_brokers};
 use super::{incident, output, sim_progress};
 use clap::Args;
 use kafkarium_attached::NodeCommand;
 use kafkarium_base::format::format_counted_noun;
+use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_config::data_dir::DataDir;
 use kafkarium_config::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
 use kafkarium_lessons::course::{COURSES, Course};
@@ -63,9 +65,12 @@ pub(crate) struct PlayLessonArgs {
     /// Write the cluster's output into the file, after `----`
     #[arg(long, conflicts_with_all = ["check", "live", "record", "asciicast_version"])]
     update: bool,
-    /// Play on real brokers instead of a simulated cluster; with --check only lessons with `live: true`
+    /// Play on real brokers instead of a simulated cluster; --check without a name takes the lessons with `live: true`
     #[arg(long)]
     live: bool,
+    /// With --live, the port of the first broker; the others get the next ports [default: free ports]
+    #[arg(long, value_name = "PORT", requires = "live")]
+    port: Option<u16>,
     /// With --live, the defaults of timeouts and intervals [default: those of the lesson]
     #[arg(long, value_enum, requires = "live")]
     timing: Option<TimingArg>,
@@ -129,8 +134,11 @@ impl PlayLessonArgs {
         }
         if self.attached {
             let cluster = self.attached_cluster()?;
-            let console = || (!self.console.is_line_mode()).then(|| self.console_options());
-            return lessons.into_iter().try_for_each(|lesson| cluster.play(lesson, console()));
+            for (index, lesson) in lessons.iter().enumerate() {
+                let console = (!self.console.is_line_mode()).then(|| self.console_options(lessons.get(index + 1)));
+                cluster.play(lesson.clone(), console)?;
+            }
+            return Ok(());
         }
         lessons = lessons.into_iter().map(|lesson| incident::with_seed(lesson, self.seed)).collect::<Result<_, _>>()?;
         if !self.update && self.record_without_terminal(&lessons)? && !self.console.is_line_mode() {
@@ -140,7 +148,8 @@ impl PlayLessonArgs {
             // The console opens the others.
             lessons.truncate(1);
         }
-        for lesson in lessons {
+        let mut lessons = lessons.into_iter().peekable();
+        while let Some(lesson) = lessons.next() {
             if lesson.incident.is_some() && (self.update || self.live || self.http.is_enabled()) {
                 let reason = "an incident takes none of --update, --live and --http: `kafkarium up --incident NAME` runs it on real brokers";
                 return Err(CliError::usage(reason));
@@ -149,7 +158,7 @@ impl PlayLessonArgs {
                 (true, _) => update_lesson_outputs(lesson)?,
                 (false, true) if lesson.incident.is_some() => incident::play_in_line_mode(lesson)?,
                 (false, true) => self.play_in_line_mode(lesson)?,
-                (false, false) => self.play_in_console(lesson)?,
+                (false, false) => self.play_in_console(lesson, lessons.peek())?,
             }
         }
         Ok(())
@@ -169,13 +178,15 @@ impl PlayLessonArgs {
             .collect()
     }
 
-    fn console_options(&self) -> ConsoleOptions {
+    /// The options of a console, after which the lesson `next` is played.
+    fn console_options(&self, next: Option<&Lesson>) -> ConsoleOptions {
         let is_presenting = self.present || self.course.is_some();
         ConsoleOptions {
             starts_in_lesson: true,
             is_presenting,
             is_picture_only: self.picture,
             course: self.course_lessons(),
+            next_title: next.map(|lesson| lesson.title.clone()),
             ..self.console.options()
         }
     }
@@ -200,7 +211,7 @@ impl PlayLessonArgs {
         }
 
         let recorder = LessonRecorder {
-            console: self.console_options(),
+            console: self.console_options(None),
             size: self.size.unwrap_or(play_recorder::DEFAULT_SIZE),
             screenshot_folder: self.screenshots.as_deref(),
         };
@@ -270,7 +281,11 @@ impl PlayLessonArgs {
 
     fn start_cluster(&self, lesson: &Lesson) -> Result<LessonClusterHandle, CliError> {
         if !self.live {
-            return Ok(LessonClusterHandle { host: Box::new(timeline_with_progress(lesson)), cluster: None });
+            return Ok(LessonClusterHandle {
+                host: Box::new(timeline_with_progress(lesson)),
+                cluster: None,
+                control: None,
+            });
         }
         if lesson.plan.is_some() {
             return Err(CliError::usage(format!("{}: the run of a seed is only simulated", lesson.file)));
@@ -280,7 +295,7 @@ impl PlayLessonArgs {
             dedicated_controllers: Some(lesson.dedicated_controllers),
             racks: Some(kafkarium_player::lesson_racks(lesson)),
             timing: lesson.timing,
-            first_port: 0,
+            first_port: self.port.unwrap_or(0),
             data_location: DataDirLocation::Ephemeral,
             // Faults of disks need a journal.
             durability: if lesson.incident.is_some() { Durability::Process } else { Durability::Memory },
@@ -293,13 +308,19 @@ impl PlayLessonArgs {
         if let Some(timing) = self.timing {
             timing.apply(&mut options);
         }
-        let data = DataDir::open(&options.data_location).map_err(CliError::from)?;
-        let cluster =
-            LiveCluster::start(options, data).map_err(|error| CliError::new(ExitStatus::Io, error.to_string()))?;
-        let hosted = LessonClusterHandle {
-            host: Box::new(LiveLessonHost::new(cluster.clone())),
-            cluster: Some(cluster.clone()),
-        };
+
+        // Other commands find the cluster of a talk, as they find that of `up`. A check is over too soon for that.
+        let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
+        let socket = (!self.check).then(|| data.default_socket_path());
+        if let Some(socket) = &socket {
+            data.register_running();
+            data.record_lock_owner(Some(std::path::absolute(socket)?)).map_err(CliError::from)?;
+        }
+
+        let cluster = start_brokers(options, data)?;
+        let host = Box::new(LiveLessonHost::new(cluster.clone()));
+        let mut hosted = LessonClusterHandle { host, cluster: Some(cluster.clone()), control: None };
+        hosted.control = socket.map(|socket| bind_control_socket(&socket, cluster.control_socket_api())).transpose()?;
         cluster.wait_ready(READY_TIMEOUT).map_err(CliError::failed)?;
         if lesson.is_secure {
             let ready = cluster.create_users().and_then(|()| cluster.set_workload_user("app"));
@@ -359,7 +380,7 @@ impl PlayLessonArgs {
         let started_at = Instant::now();
         let mut passed = 0;
         let mut failed = 0;
-        for lesson in lessons.into_iter().filter(|lesson| !self.live || lesson.is_live || lesson.incident.is_some()) {
+        for lesson in lessons {
             let holds = match lesson.incident {
                 Some(_) => self.check_incident(&lesson)?,
                 // The built-in lessons show the outputs of their own seeds.
@@ -383,8 +404,8 @@ impl PlayLessonArgs {
     }
 
     /// Plays a lesson in the console.
-    fn play_in_console(&self, lesson: Lesson) -> CliResult {
-        let console = self.console_options();
+    fn play_in_console(&self, lesson: Lesson, next: Option<&Lesson>) -> CliResult {
+        let console = self.console_options(next);
         let lesson = Arc::new(lesson);
         let listener = self.http.bind()?;
         if self.live {
@@ -453,6 +474,7 @@ pub(super) fn print_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> CliResu
 struct LessonClusterHandle {
     host: Box<dyn LessonHost>,
     cluster: Option<LiveCluster>,
+    control: Option<ControlSocketServer>,
 }
 
 impl Drop for LessonClusterHandle {

@@ -7,7 +7,8 @@
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::{output, sim_progress};
 use kafkarium_player::build_forward_only_sim;
-use kafkarium_tui::driver::{ConsoleModelDriver, render_frame, render_screenshot};
+use kafkarium_tui::draw::draw_for_file;
+use kafkarium_tui::driver::{ConsoleModelDriver, render_screenshot};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Model;
 use kafkarium_tui::model::Screen;
@@ -22,6 +23,7 @@ use kafkarium_view::{LessonReaderAction, LessonState};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use unicode_width::UnicodeWidthStr;
 
 /// The duration of a frame while time passes, in milliseconds.
 const FRAME_MS: u64 = 125;
@@ -29,6 +31,8 @@ const FRAME_MS: u64 = 125;
 const PAGE_MS: u64 = 1_500;
 /// The time to read a new word, in milliseconds.
 const WORD_MS: u64 = 250;
+/// The columns of a word in a script without blanks: two wide letters.
+const WORD_COLUMNS: usize = 4;
 
 /// The default size, in columns and rows.
 pub(super) const DEFAULT_SIZE: (u16, u16) = (132, 32);
@@ -88,13 +92,13 @@ impl LessonRecorder<'_> {
             if shown_scene.replace(view.scene) != Some(view.scene) {
                 animation.add_marker(&lesson.scenes[view.scene].title)?;
             }
-            let frame = render_frame(&driver.model);
+            let frame = draw_for_file(&driver.model, self.console.record.as_deref().is_some_and(is_svg));
 
             match &view.state {
                 LessonState::Broken(reason) => return Err(CliError::failed(reason)),
-                LessonState::Running(line) => match lesson.screenshot_name(line) {
-                    Some(name) => {
-                        self.write_screenshot(&driver.model, name)?;
+                LessonState::Running(_) => match view.running_screenshot() {
+                    Some(screenshot) => {
+                        self.write_screenshot(&driver.model, &screenshot.file)?;
                         sim.handle_lesson_action(&LessonReaderAction::Next);
                     }
                     None => {
@@ -126,7 +130,10 @@ impl LessonRecorder<'_> {
 /// The words in the lines that the previous page did not have.
 fn count_new_words(earlier: &[String], lines: &[String]) -> u64 {
     let new_lines = lines.iter().filter(|line| !earlier.contains(line));
-    new_lines.flat_map(|line| line.split_whitespace()).count() as u64
+
+    // Japanese, Chinese and Thai have no blanks between words, so their text counts by its width.
+    let words = new_lines.flat_map(|line| line.split_whitespace());
+    words.map(|word| if word.is_ascii() { 1 } else { (word.width() / WORD_COLUMNS).max(1) as u64 }).sum()
 }
 
 fn write_file(path: &Path, content: Vec<u8>) -> CliResult {
@@ -137,4 +144,15 @@ fn write_file(path: &Path, content: Vec<u8>) -> CliResult {
 
 fn file_error(path: &Path, error: &std::io::Error) -> CliError {
     CliError::new(ExitStatus::Io, format!("{}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::count_new_words;
+
+    #[test]
+    fn a_sentence_without_blanks_takes_as_long_as_its_translation() {
+        let words = |line: &str| count_new_words(&[], &[line.to_owned()]);
+        assert_eq!((words("The leader is about to stop."), words("リーダーを停止します。")), (6, 5));
+    }
 }

@@ -39,6 +39,8 @@ pub enum BrokerSelector {
     Rack(RackBrokersArg),
     /// `killed` or `stopped`: every broker that does not run, however it went down.
     Killed,
+    /// `suspended`: every broker that `suspend` has frozen.
+    Suspended,
 }
 
 /// What the coordinators of one kind, for groups or for transactions, know of a name.
@@ -78,6 +80,8 @@ pub enum ReplicaSelector {
     Followers,
     /// A place in the list of replicas, from 1. A failover does not change its broker.
     Position(NonZeroUsize),
+    /// The leader that the metadata names, also if it does not answer: see [`BrokerSelector::for_resume`].
+    MetadataLeader,
 }
 
 impl ReplicaSelector {
@@ -102,6 +106,7 @@ impl ReplicaSelector {
                 Vec::from_iter(followers.filter(|id| !down.contains(id)).min_by_key(|id| !isr.contains(id)))
             }
             ReplicaSelector::Followers => followers.collect(),
+            ReplicaSelector::MetadataLeader => Vec::from_iter(cluster.metadata_leader(partition)),
             ReplicaSelector::Position(position) => Vec::from_iter(replicas.get(position.get() - 1).copied()),
         };
         if ids.is_empty() { Err(format!("{partition} has no {self} now")) } else { Ok(ids) }
@@ -113,6 +118,7 @@ impl fmt::Display for ReplicaSelector {
         match self {
             ReplicaSelector::Follower => f.write_str("follower"),
             ReplicaSelector::Followers => f.write_str("followers"),
+            ReplicaSelector::MetadataLeader => f.write_str("leader"),
             ReplicaSelector::Position(position) => write!(f, "replica {position}"),
         }
     }
@@ -124,6 +130,17 @@ impl BrokerSelector {
         match self {
             BrokerSelector::Ids(ids) => Some(ids),
             _ => None,
+        }
+    }
+
+    /// What it means after `resume`. A suspended leader does not answer, so other commands wait for its successor.
+    #[must_use]
+    pub fn for_resume(&self) -> BrokerSelector {
+        match self {
+            BrokerSelector::LeaderOf(partition) => {
+                BrokerSelector::ReplicasOf(ReplicaSelector::MetadataLeader, partition.clone())
+            }
+            other => other.clone(),
         }
     }
 
@@ -152,6 +169,7 @@ impl FromStr for BrokerSelector {
             ["controller"] => Ok(BrokerSelector::Controller),
             ["controllers"] => Ok(BrokerSelector::Controllers),
             ["killed" | "stopped"] => Ok(BrokerSelector::Killed),
+            ["suspended"] => Ok(BrokerSelector::Suspended),
             ["nodes"] => Ok(BrokerSelector::Nodes),
             ["follower", "of", partition] => {
                 Ok(BrokerSelector::ReplicasOf(ReplicaSelector::Follower, partition.parse()?))
@@ -207,6 +225,7 @@ impl fmt::Display for BrokerSelector {
             BrokerSelector::Rack(rack) => rack.fmt(f),
             BrokerSelector::Controllers => f.write_str("controllers"),
             BrokerSelector::Killed => f.write_str("killed"),
+            BrokerSelector::Suspended => f.write_str("suspended"),
         }
     }
 }
@@ -258,6 +277,9 @@ pub fn resolve_selector(
     mut command: Command,
     mut resolve: impl FnMut(&BrokerSelector) -> Result<Vec<BrokerId>, String>,
 ) -> Result<Command, String> {
+    if let Command::Resume { who } = &mut command {
+        *who = who.for_resume();
+    }
     if let Some(selector) = selector_mut(&mut command) {
         *selector = BrokerSelector::Ids(resolve(selector)?);
     }

@@ -210,7 +210,7 @@ fn argument_candidates(
         ("READER", _) if argument.is_positional() => names.consumer_candidates(),
         ("BROKER", []) => {
             let mut values = names.broker_candidates();
-            values.extend(words(&["leader", "follower", "controller", "coordinator", "rack", "killed"]));
+            values.extend(words(&["leader", "follower", "controller", "coordinator", "rack", "killed", "suspended"]));
             values
         }
         ("BROKER", ["coordinator"]) => words(&["of"]),
@@ -347,7 +347,7 @@ mod tests {
             completions("kill "),
             (
                 "BROKER".to_owned(),
-                ["1", "2", "3", "leader", "follower", "controller", "coordinator", "rack", "killed"]
+                ["1", "2", "3", "leader", "follower", "controller", "coordinator", "rack", "killed", "suspended"]
                     .map(String::from)
                     .to_vec()
             )
@@ -400,7 +400,7 @@ mod tests {
         assert_eq!(texts("kill é"), Vec::<String>::new());
         assert_eq!(
             texts("kill\u{3000}"),
-            ["1", "2", "3", "leader", "follower", "controller", "coordinator", "rack", "killed"]
+            ["1", "2", "3", "leader", "follower", "controller", "coordinator", "rack", "killed", "suspended"]
         );
     }
 }

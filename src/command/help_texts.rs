@@ -39,7 +39,7 @@ pub(super) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "resume",
         "The broker learns about the new leaders, truncates records that it alone had, and follows.",
-        &["resume 2"],
+        &["resume 2", "resume suspended"],
         &["suspend"],
     ),
     define_help(

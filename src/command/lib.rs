@@ -536,6 +536,7 @@ impl Command {
                     | BrokerSelector::Controllers
                     | BrokerSelector::CoordinatorOf(_)
                     | BrokerSelector::Rack(_)
+                    | BrokerSelector::Suspended
                     | BrokerSelector::Killed => None,
                 }
             }

@@ -52,7 +52,7 @@ impl_multiword_arg!(
     "who",
     "BROKER",
     "2, 1 3, leader of orders-0, follower of orders-0, followers of orders-0, replica 1 of orders-0, controller, controllers, \
-     coordinator of GROUP or of a transactional id, rack a, outside rack a, nodes or killed"
+     coordinator of GROUP or of a transactional id, rack a, outside rack a, nodes, killed or suspended"
 );
 impl_multiword_arg!(
     LinkSelector,

@@ -24,6 +24,7 @@ use kafkarium_command::limits::SIMULATED_TIME;
 use kafkarium_command::values::SpeedFactor;
 use kafkarium_command::{Command, CommandParseError, parse_line};
 use kafkarium_view::incident_model::IncidentEvidence;
+use kafkarium_view::lesson_model::LessonScreenshot;
 use kafkarium_view::lesson_model::{
     ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement, LessonScriptAction,
     LessonScriptLine, Paragraph,
@@ -414,11 +415,18 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
 }
 
 /// A lesson chooses only the name of a file, and the command line its folder.
-fn parse_screenshot_name(name: &str) -> Result<String, String> {
+fn parse_screenshot(arguments: &str) -> Result<LessonScreenshot, String> {
+    let (name, caption) = arguments.split_once(' ').unwrap_or((arguments, ""));
+    let caption = caption.trim();
+    // Quotes around the whole caption are a habit from the shell.
+    let unquoted = ['"', '\'']
+        .into_iter()
+        .find_map(|quote| caption.strip_prefix(quote)?.strip_suffix(quote).filter(|inside| !inside.contains(quote)));
+
     let is_plain =
         name.chars().all(|letter| letter.is_alphanumeric() || "-_.".contains(letter)) && !name.starts_with('.');
     if is_plain && [".svg", ".txt", ".ans"].iter().any(|ending| name.ends_with(ending)) {
-        return Ok(name.to_owned());
+        return Ok(LessonScreenshot { file: name.to_owned(), caption: unquoted.unwrap_or(caption).to_owned() });
     }
     Err("name a file without a folder, with .svg, .txt or .ans: `play --screenshots DIR` names the folder".to_owned())
 }
@@ -442,7 +450,7 @@ fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
         "expect" if rest.split(' ').next() == Some("broken") => {
             Ok(LessonScriptAction::ExpectBroken(rest["broken".len()..].trim().to_owned()))
         }
-        "screenshot" => parse_screenshot_name(rest).map(LessonScriptAction::Screenshot),
+        "screenshot" => parse_screenshot(rest).map(LessonScriptAction::Screenshot),
         "mark" if !rest.is_empty() => Ok(LessonScriptAction::Mark(rest.to_owned())),
         "mark" => Err("`mark` needs a name".to_owned()),
         _ => {

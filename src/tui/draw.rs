@@ -22,6 +22,7 @@ use super::pen::{Pen, StyledText, styled};
 use super::regions::{Regions, Target};
 use super::screen::Screen;
 use super::screens::{error_pages, learn, records};
+use super::screenshot::Frame;
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use super::widgets::{ledger_row, timeline};
 use super::{attached, glyphs, header, key_bar, notices};
@@ -36,6 +37,18 @@ pub fn draw_console(model: &Model, view: &ClusterView, theme: &Theme, area: Rect
     pen.clear(area, ThemeBackgroundRole::Canvas);
     draw_frame(&mut pen, model, view, area);
     downgrade_for_terminal(theme, buffer);
+}
+
+/// Draws the screen of a model for a file. An SVG has large letters as text.
+pub fn draw_for_file(model: &Model, is_svg: bool) -> Frame {
+    let mut buffer = Buffer::empty(model.area);
+    let mut pen = Pen { svg_texts: is_svg.then(Vec::new), ..Pen::new(&mut buffer, &model.theme) };
+    pen.clear(model.area, ThemeBackgroundRole::Canvas);
+    draw_frame(&mut pen, model, &model.view, model.area);
+
+    let large_texts = pen.svg_texts.unwrap_or_default();
+    downgrade_for_terminal(&model.theme, &mut buffer);
+    Frame { buffer, large_texts }
 }
 
 /// Draws the frame of a model into a buffer that is not shown, and returns its regions.

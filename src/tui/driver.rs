@@ -6,12 +6,12 @@
 //!
 //! Not here: waiting, showing a frame, and commands that need a terminal or a file (the front end, such as `terminal`).
 
-use crate::draw::draw_console;
+use crate::commands;
+use crate::draw::{draw_console, draw_for_file};
 use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, Msg, TOPICS_MAX};
 use crate::theme::Theme;
 use crate::update::update;
-use crate::{commands, screenshot};
 use kafkarium_view::{
     ConsoleBackend, LessonReaderAction, SqlQueryState, TailDirection, TailId, TailUpdate, ViewChangeLevel, ViewRequest,
     ViewTimeMode,
@@ -325,5 +325,5 @@ pub fn render_frame(model: &Model) -> Buffer {
 
 /// The screen of a model as the content of a file with this name.
 pub fn render_screenshot(model: &Model, file_name: &str) -> String {
-    screenshot::render_by_extension(&render_frame(model), &model.theme, file_name)
+    draw_for_file(model, file_name.ends_with(".svg")).render_by_extension(&model.theme, file_name)
 }

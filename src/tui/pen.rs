@@ -9,6 +9,7 @@ use super::glyphs::{ENTER, SELECTED};
 use super::keymap::key_event_for_name;
 use super::regions::{Regions, Target};
 use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use crate::screenshot::SvgLargeText;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -25,6 +26,8 @@ pub struct Pen<'a> {
     pub theme: &'a Theme,
     /// The regions so far, if the frame is drawn for an input and not for the screen.
     pub(crate) regions: Option<Regions>,
+    /// The large texts so far, if the frame is drawn for an SVG, which needs no letters of blocks.
+    pub(crate) svg_texts: Option<Vec<SvgLargeText>>,
 }
 
 /// The names of one or more keys, such as `h l`, and what they do.
@@ -213,7 +216,7 @@ pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
 
 impl<'a> Pen<'a> {
     pub fn new(buffer: &'a mut Buffer, theme: &'a Theme) -> Pen<'a> {
-        Pen { buffer, theme, regions: None }
+        Pen { buffer, theme, regions: None, svg_texts: None }
     }
 
     pub(crate) fn is_recording(&self) -> bool {

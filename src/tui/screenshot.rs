@@ -8,26 +8,82 @@
 use super::pen::width;
 use super::theme::{Theme, ThemeBackgroundRole};
 use ratatui::buffer::{Buffer, Cell};
-use ratatui::style::{Color, Modifier};
+use ratatui::layout::Position;
+use ratatui::style::{Color, Modifier, Style};
 use std::fmt::Write;
 
 /// Width and height of a cell in the picture.
 const CELL_SIZE: (u32, u32) = (9, 19);
 
-/// The buffer in the format that the name of the file has.
-pub(crate) fn render_by_extension(buffer: &Buffer, theme: &Theme, file_name: &str) -> String {
-    match file_name.rsplit_once('.').map(|(_, ending)| ending) {
-        Some("svg") => to_svg(buffer, theme),
-        Some("ans") => to_ansi(buffer),
-        _ => to_text(buffer),
+/// Text that an SVG shows in a font of [`SVG_TEXT_SCALE`] times the usual size.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SvgLargeText {
+    /// Its top left cell.
+    pub at: Position,
+    pub text: String,
+    pub style: Style,
+}
+
+/// The cells that a letter of [`SvgLargeText`] takes in each direction.
+pub(crate) const SVG_TEXT_SCALE: u16 = 2;
+
+/// A screen, and the large texts whose cells it has left empty.
+#[derive(Debug, Clone)]
+pub struct Frame {
+    pub(crate) buffer: Buffer,
+    pub(crate) large_texts: Vec<SvgLargeText>,
+}
+
+impl Frame {
+    /// The frame in the format that the name of the file has.
+    pub(crate) fn render_by_extension(&self, theme: &Theme, file_name: &str) -> String {
+        match file_name.rsplit_once('.').map(|(_, ending)| ending) {
+            Some("svg") => join_svg_parts(self.svg_parts(theme)),
+            Some("ans") => to_ansi(&self.buffer),
+            _ => to_text(&self.buffer),
+        }
     }
+
+    /// The start of the picture, and the backgrounds and foregrounds of each row, with one element a line.
+    pub(crate) fn svg_parts(&self, theme: &Theme) -> (String, Vec<[String; 2]>) {
+        let (start, mut rows) = svg_parts(&self.buffer, theme);
+        rows.extend(self.large_texts.iter().map(|text| [String::new(), text.to_svg()]));
+        (start, rows)
+    }
+}
+
+impl SvgLargeText {
+    fn to_svg(&self) -> String {
+        let scale = u32::from(SVG_TEXT_SCALE);
+        let x = 8 + u32::from(self.at.x) * CELL_SIZE.0;
+        let y = 8 + u32::from(self.at.y) * CELL_SIZE.1 + 14 * scale;
+        let color = color_to_hex(self.style.fg.unwrap_or(Color::Reset), false);
+        let weight = if self.style.add_modifier.contains(Modifier::BOLD) { " font-weight=\"700\"" } else { "" };
+        let size = 15 * scale;
+        format!(
+            "<text x=\"{x}\" y=\"{y}\" font-size=\"{size}\" fill=\"{color}\"{weight}>{}</text>\n",
+            escape_xml(&self.text)
+        )
+    }
+}
+
+/// The cells of a row. One that a wide letter covers has no symbol, and the style of that letter.
+fn resolve_wide_letters(row: &[Cell]) -> Vec<Cell> {
+    let mut cells = row.to_vec();
+    for index in 1..cells.len() {
+        if width(cells[index - 1].symbol()) > 1 {
+            cells[index] = cells[index - 1].clone();
+            cells[index].set_symbol("");
+        }
+    }
+    cells
 }
 
 /// The symbols alone, without blanks at the end of rows.
 pub fn to_text(buffer: &Buffer) -> String {
     let mut out = String::new();
-    for row in buffer.area.rows() {
-        let line: String = row.positions().map(|position| buffer[position].symbol()).collect();
+    for row in buffer.content.chunks(usize::from(buffer.area.width).max(1)) {
+        let line: String = resolve_wide_letters(row).iter().map(Cell::symbol).collect();
         out.push_str(line.trim_end());
         out.push('\n');
     }
@@ -145,12 +201,14 @@ fn canvas_color(theme: &Theme) -> Color {
 
 /// The buffer as a picture, on the background of the theme that it was drawn in.
 pub fn to_svg(buffer: &Buffer, theme: &Theme) -> String {
-    let (start, rows) = svg_parts(buffer, theme);
+    join_svg_parts(svg_parts(buffer, theme))
+}
+
+fn join_svg_parts((start, rows): (String, Vec<[String; 2]>)) -> String {
     start + &rows.concat().concat() + "</svg>\n"
 }
 
-/// The start of the picture, and the backgrounds and foregrounds of each row, with one element a line.
-pub(crate) fn svg_parts(buffer: &Buffer, theme: &Theme) -> (String, Vec<[String; 2]>) {
+fn svg_parts(buffer: &Buffer, theme: &Theme) -> (String, Vec<[String; 2]>) {
     let columns = u32::from(buffer.area.width);
     let rows = u32::from(buffer.area.height);
     let wide = columns * CELL_SIZE.0 + 16;
@@ -162,8 +220,8 @@ pub(crate) fn svg_parts(buffer: &Buffer, theme: &Theme) -> (String, Vec<[String;
          <rect width=\"{wide}\" height=\"{high}\" rx=\"8\" fill=\"{canvas}\"/>\n"
     );
     let mut rows = Vec::new();
-    for (row, y) in buffer.area.rows().zip((8_u32..).step_by(CELL_SIZE.1 as usize)) {
-        let cells: Vec<&Cell> = row.positions().map(|position| &buffer[position]).collect();
+    for (row, y) in buffer.content.chunks(columns.max(1) as usize).zip((8_u32..).step_by(CELL_SIZE.1 as usize)) {
+        let cells = resolve_wide_letters(row);
         let mut layers = [String::new(), String::new()];
         write_backgrounds(&mut layers[0], &cells, y, &canvas);
         write_foregrounds(&mut layers[1], &cells, y);
@@ -172,10 +230,10 @@ pub(crate) fn svg_parts(buffer: &Buffer, theme: &Theme) -> (String, Vec<[String;
     (start, rows)
 }
 
-fn write_backgrounds(out: &mut String, cells: &[&Cell], y: u32, canvas: &str) {
+fn write_backgrounds(out: &mut String, cells: &[Cell], y: u32, canvas: &str) {
     let mut at = 0;
     while at < cells.len() {
-        let background = cell_colors(cells[at]).1;
+        let background = cell_colors(&cells[at]).1;
         let run = cells[at..].iter().take_while(|cell| cell_colors(cell).1 == background).count();
         if background != canvas {
             let x = 8 + at as u32 * CELL_SIZE.0;
@@ -190,10 +248,10 @@ fn write_backgrounds(out: &mut String, cells: &[&Cell], y: u32, canvas: &str) {
     }
 }
 
-fn write_foregrounds(out: &mut String, cells: &[&Cell], y: u32) {
+fn write_foregrounds(out: &mut String, cells: &[Cell], y: u32) {
     let mut at = 0;
     while at < cells.len() {
-        let cell = cells[at];
+        let cell = &cells[at];
         let style = |cell: &Cell| (cell_colors(cell).0, cell.modifier & !(Modifier::REVERSED | Modifier::DIM));
         let kind = shape_of_symbol(cell.symbol());
         let run = cells[at..]
@@ -209,7 +267,7 @@ fn write_foregrounds(out: &mut String, cells: &[&Cell], y: u32) {
         match kind {
             Some(shape) => write_shape(out, shape, x, y, run as u32, &color),
             None => {
-                let text: String = cells[at..at + run].iter().map(|cell| cell.symbol()).collect();
+                let text: String = cells[at..at + run].iter().map(Cell::symbol).collect();
                 write_text(out, &text, x, y, &color, modifier);
             }
         }
@@ -229,7 +287,7 @@ fn write_text(out: &mut String, text: &str, x: u32, y: u32, color: &str, modifie
     if shown.is_empty() {
         return;
     }
-    let x = x + lead as u32 * CELL_SIZE.0;
+    let x = x + u32::from(width(&trimmed[..lead])) * CELL_SIZE.0;
     let wide = u32::from(width(shown)) * CELL_SIZE.0;
     let weight = if modifier.contains(Modifier::BOLD) { " font-weight=\"700\"" } else { "" };
     let line = if modifier.contains(Modifier::UNDERLINED) { " text-decoration=\"underline\"" } else { "" };
@@ -373,7 +431,6 @@ mod tests {
     use super::*;
     use crate::theme::ThemeName;
     use ratatui::layout::Rect;
-    use ratatui::style::Style;
 
     const DARK: Theme = Theme::new(ThemeName::Dark);
 
@@ -410,11 +467,23 @@ mod tests {
     }
 
     #[test]
+    fn a_wide_letter_has_one_background_and_no_blank_after_it() {
+        let light = Theme::new(ThemeName::Light);
+        let mut buffer = Buffer::empty(Rect::new(0, 0, 7, 1));
+        buffer.set_style(buffer.area, light.bg(ThemeBackgroundRole::Canvas));
+        buffer.set_string(0, 0, "注文ab", Style::new());
+        let svg = to_svg(&buffer, &light);
+        assert_eq!((svg.matches("<rect").count(), svg.matches("textLength=\"54\"").count()), (1, 1), "{svg}");
+        assert_eq!(to_text(&buffer), "注文ab\n");
+    }
+
+    #[test]
     fn the_file_extension_selects_the_format() {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 3, 1));
         buffer.set_string(0, 0, "ab", Style::new());
-        assert_eq!(render_by_extension(&buffer, &DARK, "x.txt"), "ab\n");
-        assert!(render_by_extension(&buffer, &DARK, "x.ans").starts_with("\x1b[0m"));
-        assert!(render_by_extension(&buffer, &DARK, "x.svg").starts_with("<svg"));
+        let frame = Frame { buffer, large_texts: Vec::new() };
+        assert_eq!(frame.render_by_extension(&DARK, "x.txt"), "ab\n");
+        assert!(frame.render_by_extension(&DARK, "x.ans").starts_with("\x1b[0m"));
+        assert!(frame.render_by_extension(&DARK, "x.svg").starts_with("<svg"));
     }
 }

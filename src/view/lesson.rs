@@ -3,7 +3,9 @@
 //! Not here: the parts of a lesson (`kafkarium_lessons`), and the player.
 
 use crate::ClusterView;
-use crate::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
+use crate::lesson_model::{
+    Lesson, LessonFocus, LessonSceneElement, LessonScreenshot, LessonScriptAction, LessonScriptLine, ShownLessonPart,
+};
 use std::sync::Arc;
 
 /// A lesson at one moment.
@@ -68,6 +70,25 @@ impl LessonView {
     /// Whether the reader has to predict what the picture shows next.
     pub fn awaits_prediction(&self) -> bool {
         self.state == LessonState::Asking && self.incident.is_none() && !self.is_away
+    }
+
+    /// The line of the lesson that runs now.
+    pub fn running_line(&self) -> Option<&LessonScriptLine> {
+        let LessonState::Running(text) = &self.state else { return None };
+        let played = self.pages.iter().filter(|page| matches!(page.part, ShownLessonPart::Command { .. })).count();
+        let blocks = self.lesson.scenes.get(self.scene)?.parts.iter().filter_map(|part| match part {
+            LessonSceneElement::Commands(block) => Some(block),
+            _ => None,
+        });
+        blocks.flat_map(|block| &block.lines).nth(played).filter(|line| line.text == *text)
+    }
+
+    /// The slide that is taken now.
+    pub fn running_screenshot(&self) -> Option<&LessonScreenshot> {
+        match &self.running_line()?.action {
+            LessonScriptAction::Screenshot(screenshot) => Some(screenshot),
+            _ => None,
+        }
     }
 
     /// Whether it is an incident whose replay runs or has ended.

@@ -300,8 +300,28 @@ pub enum LessonScriptAction {
     Mark(String),
     /// `expect broken RULE`: the first broken rule of the simulator has this name; empty: any name.
     ExpectBroken(String),
-    /// `screenshot NAME`: a file without a folder, which `play --screenshots` writes.
-    Screenshot(String),
+    /// `screenshot NAME [CAPTION]`: a slide, which `play --screenshots` writes.
+    Screenshot(LessonScreenshot),
+}
+
+/// The arguments of a line `screenshot`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LessonScreenshot {
+    /// The name of a file without a folder.
+    pub file: String,
+    /// Empty if the author has given none.
+    pub caption: String,
+}
+
+impl LessonScriptLine {
+    /// The command as a person would type it; `None` if the line only waits, checks or directs the lesson.
+    pub fn typed_command(&self) -> Option<&str> {
+        let LessonScriptAction::Command(command) = &self.action else { return None };
+        match **command {
+            Command::Wait { .. } | Command::Expect { .. } => None,
+            _ => Some(self.text.trim_start_matches('!').trim_start()),
+        }
+    }
 }
 
 /// The part of the console to look at.
@@ -424,14 +444,6 @@ impl Lesson {
     pub fn prose(&self) -> impl Iterator<Item = &Paragraph> {
         let parts = self.scenes.iter().flat_map(|scene| &scene.parts);
         parts.filter_map(|part| if let LessonSceneElement::Text(paragraph) = part { Some(paragraph) } else { None })
-    }
-
-    /// The file of the line with this text, if that is a `screenshot`.
-    pub fn screenshot_name(&self, text: &str) -> Option<&str> {
-        self.command_lines().find_map(|line| match &line.action {
-            LessonScriptAction::Screenshot(name) if line.text == text => Some(name.as_str()),
-            _ => None,
-        })
     }
 
     /// Every command that changes its cluster, in order, without hidden commands.

@@ -38,6 +38,7 @@ Wherever a command takes `BROKER`, you can name brokers by their ids or by their
 | `rack a`, `outside rack a` | the nodes in a rack, or all others |
 | `nodes` | every broker and every dedicated controller |
 | `killed`, `stopped` | every broker that does not run, however it went down |
+| `suspended` | every suspended broker. `resume leader of orders-0` works too, until the partition has a new leader |
 ";
 
 /// The top of the section with the options that several commands have.

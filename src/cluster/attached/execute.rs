@@ -21,6 +21,7 @@ use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsoleCommand, ConsumeCommand, ElectCommand,
     LinkFaultCommand, ProduceOrStopCommand, Reply, UserLoginFaultCommand, resolve_selector,
 };
+use kafkarium_faults::Fault;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::Response;
@@ -142,7 +143,14 @@ impl AttachedCluster {
         if *selector == BrokerSelector::Killed && !downed.is_empty() {
             return Ok(downed);
         }
-        self.inner.lock_state().observer.resolve_brokers(selector)
+
+        let state = self.inner.lock_state();
+        let suspended = state.faults.nodes.down().filter(|(_, fault)| matches!(fault, Fault::Suspended(_)));
+        let suspended: Vec<BrokerId> = suspended.map(|(node, _)| node).collect();
+        if *selector == BrokerSelector::Suspended && !suspended.is_empty() {
+            return Ok(suspended);
+        }
+        state.observer.resolve_brokers(selector)
     }
 
     /// Waits until the metadata of each of these brokers has a topic, with leaders for this many partitions (`None`: 1). Brokers learn of a change one after
@@ -283,7 +291,11 @@ impl AttachedCluster {
         });
         match is_satisfied {
             true => Reply::success_with_data(format!("{last}."), json!({ "seen": last })),
-            false => Reply::timed_out(format!("{predicate} is still false: {last}")),
+            false => {
+                let result = predicate.explain_on(&self.inner.lock_state().observer);
+                let seen = if result.holds { last } else { result.observed };
+                Reply::timed_out(format!("{predicate} is still false: {seen}"))
+            }
         }
     }
 }

@@ -194,6 +194,7 @@ impl ClusterCommandHost for LiveCluster {
             | BrokerSelector::ReplicasOf(..)
             | BrokerSelector::Nodes
             | BrokerSelector::Controllers
+            | BrokerSelector::Suspended
             | BrokerSelector::Killed => false,
         };
         let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
@@ -229,7 +230,7 @@ impl ClusterCommandHost for LiveCluster {
             ClusterPredicate::ClusterMetric { count: ClusterMetric::Lost, .. } => self.audit_records(),
             _ => {}
         }
-        self.query_state(&required_report_scope(predicate), |cluster| predicate.evaluate_on(cluster))
+        self.query_state(&required_report_scope(predicate), |cluster| predicate.explain_on(cluster))
     }
 
     fn audit_records(&mut self) {

@@ -116,7 +116,7 @@ impl LessonHost for SimTimeline {
     }
 
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        predicate.evaluate_on(self.world() as &dyn ClusterPredicateValueSource)
+        predicate.explain_on(self.world() as &dyn ClusterPredicateValueSource)
     }
 
     fn is_deterministic(&self) -> bool {

@@ -13,6 +13,7 @@ use kafkarium_command::{Command, ElectCommand, parse_line};
 use kafkarium_view::FaultId;
 use kafkarium_view::incident_model::StandardCheck;
 use kafkarium_view::inventory::ClusterInventory;
+use kafkarium_view::lesson_model::LessonScriptLine;
 use kafkarium_view::lesson_model::{
     Incident, IncidentRepairRequirement, Lesson, LessonCommandBlock, LessonScriptAction,
 };
@@ -209,15 +210,12 @@ impl IncidentPlayer {
             },
             _ => None,
         });
-        let mut commands: Vec<&str> = played().map(|line| line.text.as_str()).collect();
-        let observed = match condition {
-            Some(condition) => {
-                commands.pop();
-                let after =
-                    if commands.is_empty() { String::new() } else { format!("after “{}”, ", commands.join("; ")) };
-                format!("{after}it is not true that {}", condition.to_sentence())
-            }
-            None => format!("“{}” gives: {}", commands.join("; "), mismatch.actual),
+        let commands = Vec::from_iter(played().filter_map(LessonScriptLine::typed_command)).join("; ");
+        let observed = match (condition, commands.is_empty()) {
+            (Some(condition), true) => format!("it is not true that {}", condition.to_sentence()),
+            (Some(condition), false) => format!("after “{commands}”, it is not true that {}", condition.to_sentence()),
+            (None, true) => mismatch.actual,
+            (None, false) => format!("“{commands}” gives: {}", mismatch.actual),
         };
         Err(UnmetRepairRequirement::of_block(check, observed, false))
     }

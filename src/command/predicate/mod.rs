@@ -14,6 +14,7 @@ use crate::{Acks, BrokerSelector};
 use kafkarium_base::config::TopicConfig;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::topic_names::is_internal;
 use std::fmt;
 
 /// How two numbers are compared.
@@ -396,6 +397,14 @@ pub trait ClusterPredicateValueSource {
     /// A number of a partition, as the leader's replica or a broker's own has it.
     fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64>;
     fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64>;
+    /// The leader that the metadata names, also if it does not answer.
+    fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
+        self.leader(partition).flatten()
+    }
+    /// The topic and number of each partition that a metric counts; empty if it counts something else.
+    fn counted_partitions(&self, _metric: ClusterMetric) -> Vec<(&str, i32)> {
+        Vec::new()
+    }
     /// The brokers that a selector means now.
     fn select_brokers(&self, _selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
         None
@@ -610,6 +619,40 @@ impl ClusterPredicate {
             }
         }
     }
+}
+
+impl ClusterPredicate {
+    /// Like [`ClusterPredicate::evaluate_on`], but a false condition on a number of partitions also names them.
+    pub fn explain_on(&self, source: &dyn ClusterPredicateValueSource) -> PredicateResult {
+        let mut result = self.evaluate_on(source);
+        if !result.holds
+            && let ClusterPredicate::ClusterMetric { count, .. } = self
+        {
+            result.observed += &describe_counted_partitions(source.counted_partitions(*count));
+        }
+        result
+    }
+}
+
+/// ` (orders-0, orders-1, and 50 of internal topics, which count too)`; empty without partitions.
+fn describe_counted_partitions(mut partitions: Vec<(&str, i32)>) -> String {
+    const NAMES_MAX: usize = 5;
+
+    let total = partitions.len();
+    partitions.retain(|(topic, _)| !is_internal(topic));
+    partitions.sort_unstable();
+
+    let named = partitions.iter().take(NAMES_MAX);
+    let mut parts: Vec<String> = named.map(|(topic, number)| format!("{topic}-{number}")).collect();
+    if partitions.len() > NAMES_MAX {
+        parts.push(format!("{} more", partitions.len() - NAMES_MAX));
+    }
+    if total > partitions.len() {
+        let and = if parts.is_empty() { "" } else { "and " };
+        parts.push(format!("{and}{} of internal topics, which count too", total - partitions.len()));
+    }
+
+    if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) }
 }
 
 fn build_result<T>(

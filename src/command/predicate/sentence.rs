@@ -144,6 +144,7 @@ impl ClusterMetric {
 fn describe_selector(selector: &BrokerSelector) -> String {
     match selector {
         BrokerSelector::Killed => "the brokers that are down".to_owned(),
+        BrokerSelector::Suspended => "the suspended brokers".to_owned(),
         BrokerSelector::Rack(_) => format!("the brokers ({selector})"),
         role => format!("the {role}"),
     }

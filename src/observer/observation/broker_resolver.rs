@@ -15,6 +15,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::group::partition_of;
 use kafkarium_engine::txn::TransactionCoordinators;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_view::BrokerState;
 
 /// Resolves BROKER arguments.
 pub(crate) struct BrokerResolver<'a> {
@@ -69,6 +70,11 @@ impl<'a> BrokerResolver<'a> {
             BrokerSelector::ReplicasOf(replicas, partition) => replicas.select(partition, self.predicate_values),
             BrokerSelector::Nodes => Ok(self.brokers.ids().collect()),
             BrokerSelector::Controllers => Ok(self.brokers.voters(self.image)),
+            BrokerSelector::Suspended => {
+                let suspended = self.brokers.iter().filter(|broker| broker.host_state == BrokerState::Suspended);
+                let ids: Vec<BrokerId> = suspended.map(|broker| broker.id).collect();
+                if ids.is_empty() { Err("no broker is suspended".to_owned()) } else { Ok(ids) }
+            }
             BrokerSelector::Killed => {
                 let down = self.brokers.iter().filter(|broker| broker.host_state.is_dead());
                 Ok(down.map(|broker| broker.id).collect())

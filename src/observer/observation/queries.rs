@@ -158,6 +158,19 @@ impl ClusterPredicateValueSource for Observer {
         })
     }
 
+    fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
+        self.partitions.find(partition)?.state.leader
+    }
+
+    fn counted_partitions(&self, metric: ClusterMetric) -> Vec<(&str, i32)> {
+        let counted = self.partitions.iter().filter(|partition| match metric {
+            ClusterMetric::UnderReplicated => partition.state.is_under_replicated(),
+            ClusterMetric::Leaderless => partition.reachable_leader(self.brokers.liveness()).is_none(),
+            _ => false,
+        });
+        counted.map(|partition| (&*partition.name.topic, partition.name.partition)).collect()
+    }
+
     fn select_brokers(&self, selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
         self.resolve_brokers(selector).ok()
     }

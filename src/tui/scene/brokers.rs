@@ -9,11 +9,15 @@ use crate::numbers::format_count;
 use crate::pen::{to_single_line, truncate_partition_name, width};
 use crate::theme::ColorRole;
 use crate::widgets::{controller_row, fault_summary, mark};
+use kafkarium_command::values::RateTimeUnit;
+use kafkarium_command::{Command, ProduceOrStopCommand};
+use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
 use kafkarium_view::{
     BrokerCard, BrokerState, PartitionDetailView, QuorumRoleView, ReplicaLogView, SCENE_VALUES_MAX, SceneLayer,
     TruncationStage,
 };
 use ratatui::layout::{Position, Rect};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// From this width on, a broker has room for words beside its name.
@@ -183,7 +187,13 @@ impl LogColumns {
 
         // The scale is 1, or the next power of ten above what a cell needs.
         let cells = u64::from((records.width / 2).max(10));
-        let needed_per_cell = peak_records_per_s(input) * ROW_SECONDS_MIN / cells;
+        let records_per_s = match script(input) {
+            Some(lesson) => {
+                scripted_records_per_s(lesson, &input.options.partition.topic) / input.topic.partition_count as u64
+            }
+            None => peak_records_per_s(input),
+        };
+        let needed_per_cell = records_per_s * ROW_SECONDS_MIN / cells;
         LogColumns {
             name: Rect { width: name_width.min(row.width), ..row },
             records,
@@ -191,6 +201,33 @@ impl LogColumns {
             records_per_cell: needed_per_cell.checked_ilog10().map_or(1, |digits| 10_i64.pow(digits + 1)),
         }
     }
+}
+
+/// The lesson that the scene illustrates. An audience reads a shorter row as a loss, so its logs keep one scale and stay full.
+fn script<'a>(input: &SceneInput<'a>) -> Option<&'a Lesson> {
+    input.view.lesson.as_ref().map(|view| &*view.lesson).filter(|lesson| lesson.incident.is_none())
+}
+
+/// The highest total rate at which the loads of a lesson write to a topic.
+fn scripted_records_per_s(lesson: &Lesson, topic: &str) -> u64 {
+    let mut loads = BTreeMap::new();
+    let mut peak = 0;
+    for line in lesson.command_lines() {
+        let LessonScriptAction::Command(command) = &line.action else { continue };
+        let Command::Produce(produce) = &**command else { continue };
+        match produce {
+            ProduceOrStopCommand::Records(load) if load.topic == topic => {
+                loads.extend(load.records.rate.map(|rate| (load.workload_name(), rate)));
+            }
+            ProduceOrStopCommand::Stop { name: Some(name) } => _ = loads.remove(name.as_str()),
+            ProduceOrStopCommand::Stop { name: None } => loads.clear(),
+            _ => {}
+        }
+
+        let per_second = loads.values().filter(|rate| rate.per == RateTimeUnit::Second);
+        peak = peak.max(per_second.map(|rate| u64::from(rate.count)).sum());
+    }
+    peak
 }
 
 /// The highest rate of a shown partition. It includes the topic's peak of the last minute, which keeps the scale during a failover.
@@ -226,10 +263,10 @@ impl OffsetAxis {
         // A long diverged log does not push the leader's records out of view.
         let visible_end = end.min(partition.log_end().unwrap_or(end) + i64::from(count / 2) * records_per_cell);
 
-        // The row moves by a third at a time: if it moved by one cell, a full row would never change. It leaves room for the cells that
+        // Outside a lesson the row moves by a third at a time: if it moved by one cell, a full row would never change. It leaves room for the cells that
         // a high watermark and a log end usually split off.
         let whole_cells = i64::from(if records_per_cell > 1 { count.saturating_sub(2).max(1) } else { count });
-        let step = i64::from(count / 3).max(1);
+        let step = if script(input).is_some() { 1 } else { i64::from(count / 3).max(1) };
         let first_cell = start / records_per_cell;
         let end_cell = (visible_end + records_per_cell - 1) / records_per_cell;
         let excess_cells = (end_cell - first_cell - whole_cells).max(0);

@@ -67,11 +67,17 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
     let mut producers = client_names(input, |application| &application.writes);
     if producers.is_empty() {
         // A producer is counted only after its first acknowledgement.
-        producers.extend(last_sender_of_records(input));
+        producers.extend(last_client_with_records(input, |message| &message.from));
     }
-    let consumers = client_names(input, |application| &application.reads);
+    let mut consumers = client_names(input, |application| &application.reads);
+    if consumers.is_empty() {
+        consumers.extend(last_client_with_records(input, |message| &message.to));
+    }
+
     let source = add_clients(scene, input, "producer", &producers, None, input.geometry.producers);
-    let sink = add_clients(scene, input, "consumer", &consumers, consumer_lag(input), input.geometry.consumers);
+    let lag = consumer_lag(input);
+    let sink = (!consumers.is_empty())
+        .then(|| add_clients(scene, input, "consumer", &consumers, lag, input.geometry.consumers));
 
     let links: Vec<SceneLink<'_>> =
         input.partitions().flat_map(|(index, partition)| links_of(input, index, partition, source, sink)).collect();
@@ -132,13 +138,17 @@ fn consumer_lag(input: &SceneInput<'_>) -> Option<String> {
     Some(format!("lag {}", format_count(lags.max()?)))
 }
 
-/// The client that sent the latest captured records for a shown partition.
-fn last_sender_of_records(input: &SceneInput<'_>) -> Option<String> {
+/// The client at one `end` of the latest captured message with records for a shown partition.
+fn last_client_with_records(
+    input: &SceneInput<'_>,
+    end: fn(&NetworkMessageRow) -> &CapturedMessageEndpoint,
+) -> Option<String> {
     input.view.wire.as_ref()?.messages.iter().rev().find_map(|message| {
-        let CapturedMessageEndpoint::Client(name) = &message.from else { return None };
-        let is_listed = !message.traffic.as_ref()?.partitions.is_empty();
+        let CapturedMessageEndpoint::Client(name) = end(message) else { return None };
+        let traffic = message.traffic.as_ref()?;
+        let has_records = traffic.kind == RecordTrafficKind::Records && !traffic.partitions.is_empty();
         let is_shown = input.partitions().any(|(_, partition)| route(input, partition, message).is_some());
-        (is_listed && is_shown).then(|| to_single_line(short_client_id(name)))
+        (has_records && is_shown).then(|| to_single_line(short_client_id(name)))
     })
 }
 
@@ -213,7 +223,7 @@ fn links_of<'a>(
     index: u16,
     partition: &'a PartitionDetailView,
     source: Rect,
-    sink: Rect,
+    sink: Option<Rect>,
 ) -> Vec<SceneLink<'a>> {
     let row = |broker: BrokerId| Some((broker, input.geometry.row(broker, index)?));
     let Some((leader, of_leader)) = partition.leader.and_then(row) else { return Vec::new() };
@@ -226,10 +236,7 @@ fn links_of<'a>(
 
     let left = of_leader.x;
     let right = of_leader.right();
-    let (source_x, sink_turn_x, sink_x) = match input.geometry.is_vertical {
-        true => (source.x - 1, right + 4, sink.right()),
-        false => (source.right(), sink.x - 2, sink.x - 1),
-    };
+    let source_x = if input.geometry.is_vertical { source.x - 1 } else { source.right() };
     let (receiver, of_receiver) = stale_receiver(input, partition).and_then(row).unwrap_or((leader, of_leader));
     let mut links = vec![link(CLIENTS, receiver, (source_x, source.y), left - 3, (left - 1, of_receiver.y))];
 
@@ -239,6 +246,9 @@ fn links_of<'a>(
         links.push(link(leader, follower, (right, of_leader.y), right + 2, (right, of_follower.y)));
     }
 
+    let Some(sink) = sink else { return links };
+    let (sink_turn_x, sink_x) =
+        if input.geometry.is_vertical { (right + 4, sink.right()) } else { (sink.x - 2, sink.x - 1) };
     let near = partition.follower_readers.iter().filter_map(|reader| row(reader.broker));
     for (broker, of_broker) in near.chain([(leader, of_leader)]) {
         links.push(link(broker, CLIENTS, (right, of_broker.y), sink_turn_x, (sink_x, sink.y)));

@@ -6,9 +6,8 @@
 
 use super::asciicast::{AsciicastHeader, AsciicastWriter};
 use super::formats::AsciicastVersion;
-use crate::screenshot::{svg_parts, to_ansi};
+use crate::screenshot::{Frame, to_ansi};
 use crate::theme::Theme;
-use ratatui::buffer::Buffer;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::io;
@@ -55,7 +54,7 @@ impl Animation {
     ///
     /// # Errors
     /// If the animation gets too long.
-    pub fn add_frame(&mut self, frame: &Buffer, theme: &Theme, duration_ms: u64) -> io::Result<()> {
+    pub fn add_frame(&mut self, frame: &Frame, theme: &Theme, duration_ms: u64) -> io::Result<()> {
         let end_ms = self.now_ms + duration_ms;
         if end_ms > DURATION_MAX_MS {
             return Err(io::Error::other(
@@ -64,7 +63,7 @@ impl Animation {
         }
         match &mut self.encoder {
             Encoder::Asciicast { writer, shown } => {
-                let text = to_ansi(frame);
+                let text = to_ansi(&frame.buffer);
                 let mut output = String::from(if shown.is_empty() { "\x1b[?25l" } else { "" });
                 let mut earlier = shown.lines();
                 for (row, number) in text.lines().zip(1..).filter(|(row, _)| earlier.next() != Some(row)) {
@@ -75,7 +74,7 @@ impl Animation {
             }
             Encoder::Svg { start, elements } => {
                 let rows;
-                (*start, rows) = svg_parts(frame, theme);
+                (*start, rows) = frame.svg_parts(theme);
                 for (layer, lines) in rows.iter().flat_map(|layers| layers.iter().enumerate()) {
                     for element in lines.lines() {
                         let intervals = elements.entry((layer, element.to_owned())).or_default();
@@ -106,7 +105,8 @@ impl Animation {
     pub fn finish(self) -> Vec<u8> {
         match self.encoder {
             Encoder::Asciicast { mut writer, .. } => {
-                let ended = writer.write_last_output(self.now_ms, "\x1b[?25h\r\n");
+                // A line feed in the last row would scroll the frame that players keep showing.
+                let ended = writer.write_last_output(self.now_ms, "\x1b[0m\x1b[999;1H\x1b[?25h");
                 ended.and_then(|()| writer.finish(self.now_ms, 0)).expect("memory takes it")
             }
             Encoder::Svg { start, elements } => {

@@ -12,6 +12,9 @@ use std::io::{self, Write};
 /// The largest size of a recording, in bytes.
 pub(crate) const SIZE_MAX: u64 = 1 << 30;
 
+/// The longest pause that a player keeps, in seconds. Without a limit in the header, agg cuts each pause to five seconds.
+const IDLE_TIME_LIMIT_S: u64 = 3_600;
+
 /// The header of a recording.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct AsciicastHeader {
@@ -49,12 +52,14 @@ impl<W: Write> AsciicastWriter<W> {
                 "height": rows,
                 "env": { "TERM": "xterm-256color" },
                 "timestamp": timestamp_s,
+                "idle_time_limit": IDLE_TIME_LIMIT_S,
                 "title": title,
             }),
             AsciicastVersion::V3 => json!({
                 "version": 3,
                 "term": { "cols": columns, "rows": rows, "type": "xterm-256color" },
                 "timestamp": timestamp_s,
+                "idle_time_limit": IDLE_TIME_LIMIT_S,
                 "title": title,
             }),
         };

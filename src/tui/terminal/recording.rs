@@ -9,10 +9,10 @@
 use super::animation::Animation;
 use super::asciicast::{self, AsciicastWriter};
 use super::formats::{self, AsciicastVersion};
-use crate::driver::render_frame;
+use crate::draw::draw_for_file;
 use crate::model::Model;
+use crate::screenshot::Frame;
 use crate::theme::Theme;
-use ratatui::buffer::Buffer;
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::{self, BufWriter, Stdout, Write};
@@ -77,7 +77,7 @@ struct SvgRecording {
     animation: Animation,
     started_ms: u64,
     /// The last frame and when it appeared. It is added when its duration is known.
-    shown: Option<(Buffer, Theme, u64)>,
+    shown: Option<(Frame, Theme, u64)>,
 }
 
 impl SvgRecording {
@@ -91,7 +91,7 @@ impl SvgRecording {
             Some((.., since_ms)) if now_ms < since_ms + SVG_FRAME_MS => *since_ms,
             _ => self.add_shown_frame(now_ms).map(|()| now_ms)?,
         };
-        self.shown = Some((render_frame(model), model.theme, since_ms));
+        self.shown = Some((draw_for_file(model, true), model.theme, since_ms));
         Ok(())
     }
 

@@ -83,6 +83,8 @@ pub struct ConsoleOptions {
     pub is_picture_only: bool,
     /// The names of the lessons that follow each other.
     pub course: Vec<String>,
+    /// The title of the lesson that the caller plays next. The key that continues after the last page then ends the console.
+    pub next_title: Option<String>,
     /// The topics of `--schema-file` and `--key-schema-file`.
     pub schema_file_topics: SchemaFileTopics,
     /// The title and the text of a message to show at the start.
@@ -119,6 +121,7 @@ impl Default for ConsoleOptions {
             quit_flag: Arc::default(),
             is_presenting: false,
             course: Vec::new(),
+            next_title: None,
             schema_file_topics: SchemaFileTopics::default(),
             start_message: None,
         }
@@ -307,6 +310,7 @@ impl ConsoleApp {
         model.legend = options.legend;
         options.apply_presentation(model);
         model.learn.course.clone_from(&options.course);
+        model.learn.next_title.clone_from(&options.next_title);
         model.schema_file_topics = options.schema_file_topics.clone();
 
         if let Some((title, text)) = options.start_message {
@@ -598,5 +602,5 @@ fn copy_with_notice(text: &str) -> io::Result<Msg> {
 
 fn truncate_first_line(text: &str) -> String {
     let line = text.lines().next().unwrap_or_default();
-    if line.chars().count() > 60 { line.chars().take(59).chain(['…']).collect() } else { line.to_string() }
+    crate::pen::truncate_end(&line, 60).into_owned()
 }

@@ -86,7 +86,7 @@ fn find_inline_end(tokens: &[(ColorRole, String)], at: usize) -> Option<usize> {
     let mut depth = 0_usize;
     let mut cells = 0;
     for (index, (_, token)) in tokens.iter().enumerate().skip(at) {
-        cells += token.chars().count() + 1;
+        cells += usize::from(crate::pen::width(token)) + 1;
         match token.as_str() {
             "{" | "[" => depth += 1,
             "}" | "]" => depth = depth.checked_sub(1)?,

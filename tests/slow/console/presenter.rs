@@ -13,6 +13,7 @@ use kafkarium_tui::theme::ThemeName;
 use kafkarium_view::lesson_model::ShownLessonPart;
 use kafkarium_view::{LessonState, LessonView};
 use ratatui::layout::Rect;
+use std::collections::BTreeSet;
 
 /// Whether the screen has the four rows of a word in large letters.
 fn has_large_word(screen: &str, word: &str) -> bool {
@@ -29,7 +30,8 @@ fn has_large_word(screen: &str, word: &str) -> bool {
 /// The question with its answers, or the sentence that stands for the page.
 fn expected_text(model: &Model, lesson: &LessonView) -> Option<String> {
     lesson.pages.iter().rev().find_map(|page| match &page.part {
-        ShownLessonPart::Question(question) => {
+        // The text before a question comes first.
+        ShownLessonPart::Question(question) if visible_prose(model).last() == Some(&question.text) => {
             Some(question.choices.iter().fold(question.text.clone(), |text, choice| text + " " + &choice.text))
         }
         ShownLessonPart::Text(_) => visible_prose(model).pop(),
@@ -82,4 +84,52 @@ fn a_click_in_the_key_bar_returns_to_the_lesson() {
         modifiers: KeyModifiers::NONE,
     }));
     assert_eq!(reader.model.screen, Screen::Learn);
+}
+
+#[test]
+fn the_text_before_a_question_is_a_page_and_the_picture_stays_in_place() {
+    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 160, 45);
+    reader.model.is_presenting = true;
+
+    let mut pages = Vec::new();
+    let mut picture_rows = BTreeSet::new();
+    while reader.state() != LessonState::Finished {
+        let screen = screenshot::to_text(&reader.buffer());
+        picture_rows.extend(screen.lines().position(|row| row.contains("broker 1") && row.contains('╭')));
+        assert!(screen.lines().filter(|row| row.contains(['▛', '▙', '▜', '▟'])).count() <= 15, "{screen}");
+        pages.extend(visible_prose(&reader.model).pop());
+        reader.press(KeyCode::PageDown);
+    }
+
+    let defined = pages.iter().position(|page| page.ends_with("all partitions: the controller.")).expect("a page");
+    assert!(pages[defined + 1].ends_with("will the controller choose the next one?"), "{pages:?}");
+    assert_eq!(picture_rows.len(), 1, "{picture_rows:?}");
+}
+
+#[test]
+fn page_up_returns_from_a_question_to_its_text() {
+    let mut reader = LessonConsole::new("leader-failover", ThemeName::Dark, 120, 36);
+    reader.model.is_presenting = true;
+    while reader.state() != LessonState::Asking {
+        reader.press(KeyCode::PageDown);
+    }
+
+    let text = visible_prose(&reader.model);
+    reader.press(KeyCode::PageDown);
+    assert_ne!(visible_prose(&reader.model), text);
+    reader.press(KeyCode::PageUp);
+    assert_eq!((visible_prose(&reader.model), reader.state()), (text, LessonState::Asking));
+}
+
+#[test]
+fn a_reader_sees_no_line_that_only_waits_or_checks() {
+    let mut reader = LessonConsole::new("acks-all-is-not-enough", ThemeName::Dark, 160, 45);
+    let mut screens = String::new();
+    while reader.state() != LessonState::Finished {
+        reader.press(KeyCode::Enter);
+        screens += &screenshot::to_text(&reader.buffer());
+    }
+
+    assert!(screens.contains("$ produce tight --value precious"), "{screens}");
+    assert_eq!(["$ wait", "$ run", "$ expect", "$ !"].into_iter().find(|line| screens.contains(line)), None);
 }

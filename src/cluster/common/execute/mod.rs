@@ -103,7 +103,7 @@ pub trait ClusterCommandHost {
     ) -> T;
     /// Evaluates a predicate on the present state of the cluster.
     fn evaluate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        self.query_state(&required_report_scope(predicate), |cluster| predicate.evaluate_on(cluster))
+        self.query_state(&required_report_scope(predicate), |cluster| predicate.explain_on(cluster))
     }
     /// Looks for lost records of other programs' producers, so that the next query counts them.
     fn audit_records(&mut self) {}

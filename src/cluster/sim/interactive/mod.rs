@@ -352,7 +352,7 @@ impl InteractiveSim {
         let end = self.timeline.now() + RUN_UNTIL_MAX;
         let is_reached = predicate.evaluate_on(self.timeline.world()).holds
             || self.timeline.run_until(end, |world, _| predicate.evaluate_on(world).holds);
-        let seen = predicate.evaluate_on(self.timeline.world()).observed;
+        let seen = predicate.explain_on(self.timeline.world()).observed;
         let now = self.pause_at_current_time();
         if is_reached {
             return Reply::success(format!("{seen}. {now}."));

@@ -110,7 +110,7 @@ impl<'a> Forecaster<'a> {
             Command::Restart { who } => self.for_brokers(who, |brokers| self.predict_restart(brokers)),
             Command::Wipe { who } => self.for_brokers(who, |brokers| self.predict_wipe(brokers)),
             Command::Start { who } => self.for_brokers(who, |brokers| self.predict_start(brokers)),
-            Command::Resume { who: selector } => self.predict_resume(selector),
+            Command::Resume { who: selector } => self.predict_resume(&selector.for_resume()),
             Command::Broker(BrokerCommand::Remove { who: selector }) => self.predict_broker_removal(selector),
             Command::Link(LinkFaultCommand::Cut { .. } | LinkFaultCommand::Hold { .. }) => {
                 match resolve_selector(command.clone(), |rack| self.resolver.resolve_brokers(rack)) {

@@ -1,6 +1,7 @@
 //! The Learn screen: a lesson beside the cluster on which it runs.
 
 mod activity;
+mod captions;
 mod help;
 mod keys;
 pub mod list;

@@ -1,30 +1,33 @@
-//! A lesson for a class: one sentence in letters of four by four cells, and the part of the cluster that they describe.
-//! The presenter explains the rest.
+//! A lesson for a class: the picture, and below it one sentence in large letters. The presenter explains the rest.
 //!
-//! Invariants: the described part of the cluster is always visible. If large letters need its space, the text becomes
-//! small, the answers first. Every sentence is whole. Code, tables,
-//! quotes and numbered or nested lists cannot be shortened: a page with them looks as it does without presenter mode.
+//! Invariants: the picture has the same place on all pages of a lesson, and on all its slides; only a text that leaves it too
+//! few rows moves it. Letters of blocks take at most a third of the height. Every sentence is whole. A page that cannot be
+//! shortened to a sentence looks as it does without presenter mode.
+//!
+//! Not here: which sentence stands for a page (`captions`).
 
+use super::captions::{self, can_be_shortened, main_point, split_question};
 use super::text::{RenderedLesson, choice_keys, choice_letter};
+use super::view::{draw_embedded_screen, loss_notice};
 use super::votes::QuizVotes;
 use crate::glyphs;
 use crate::headline;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
-use crate::pen::{Pen, styled, width, wrap};
-use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
+use crate::pen::{Pen, styled, styled_width, width, wrap};
+use crate::screenshot::{SVG_TEXT_SCALE, SvgLargeText};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text, has_large_letters};
 use crate::widgets::styled_text::StyledLine;
-use kafkarium_view::lesson_model::{
-    LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
-};
+use kafkarium_view::lesson_model::{Paragraph, QuizQuestion, ShownLessonPart};
 use kafkarium_view::{ClusterView, LessonPage, LessonState, LessonView};
-use ratatui::layout::Rect;
+use ratatui::layout::{Position, Rect};
 use ratatui::style::Style;
-use unicode_segmentation::UnicodeSegmentation;
 
 /// The least rows for the part of the cluster that a lesson describes.
 const CLUSTER_ROWS_MIN: u16 = 8;
+/// The columns before the text of a choice, for its mark and its letter.
+const CHOICE_INDENT: u16 = 5;
 
 /// Whether the console shows this page of the lesson in the layout for a class. Counted hands always need it.
 pub(crate) fn is_presented(model: &Model, lesson: &LessonView) -> bool {
@@ -36,137 +39,187 @@ pub(crate) fn is_presented(model: &Model, lesson: &LessonView) -> bool {
         && !model.is_in_page
         && (model.is_picture_only
             || model.learn.votes.counts(lesson).is_some()
-            || !has_lines && texts.all(can_be_shortened))
+            || (!has_lines && texts.all(can_be_shortened)))
 }
 
-fn can_be_shortened(paragraph: &Paragraph) -> bool {
-    paragraph.kind == ParagraphKind::Prose
-        && matches!(paragraph.containers[..], [] | [ParagraphContainer::Item(None)])
-        && !paragraph.spans.contains(&LessonTextSpan::LineBreak)
-}
-
-/// The last sentence of a question; empty if it ends with another block, such as code.
-pub(crate) fn last_sentence(question: &str) -> &str {
-    if question.contains('\n') && !question.ends_with('?') {
-        return "";
-    }
-    question.trim_end().split_sentence_bounds().last().unwrap_or_default()
-}
-
-/// The pages of the present scene, from the last text back. Commands are for the presenter: a class reads sentences.
-fn pages_from_last_prose(lesson: &LessonView) -> impl Iterator<Item = &LessonPage> {
-    lesson
-        .pages
-        .iter()
-        .rev()
-        .skip_while(|page| !matches!(page.part, ShownLessonPart::Question(_) | ShownLessonPart::Text(_)))
-}
-
-/// The question with which the text so far ends.
-fn last_question(lesson: &LessonView) -> Option<(&QuizQuestion, &LessonPage)> {
-    let page = pages_from_last_prose(lesson).next()?;
-    if let ShownLessonPart::Question(question) = &page.part { Some((question, page)) } else { None }
-}
-
-/// The sentence that stands for the last page of text: the first with a bold word, or else the first of all. Empty without prose.
-fn main_point(lesson: &LessonView) -> String {
-    let texts = pages_from_last_prose(lesson)
-        .map_while(|page| if let ShownLessonPart::Text(text) = &page.part { Some(text) } else { None });
-    let mut paragraphs: Vec<&Paragraph> = texts.filter(|paragraph| can_be_shortened(paragraph)).collect();
-    paragraphs.reverse();
-
-    // Each candidate is a paragraph, and the position in its text that the sentence has to contain.
-    let bold = paragraphs.iter().find_map(|paragraph| {
-        let index = paragraph.spans.iter().position(|span| matches!(span, LessonTextSpan::Strong(_)))?;
-        Some((*paragraph, paragraph.spans[..index].iter().map(|span| span.text().len()).sum()))
-    });
-    let Some((paragraph, position)) = bold.or(paragraphs.first().map(|first| (*first, 0))) else {
-        return String::new();
+/// The line of the open question, if it is presented and text stands directly before it. That text is a page of its own.
+pub(super) fn question_after_text(model: &Model, lesson: &LessonView) -> Option<usize> {
+    let [.., before, last] = &*lesson.pages else { return None };
+    let (ShownLessonPart::Text(_), ShownLessonPart::Question(question)) = (&before.part, &last.part) else {
+        return None;
     };
 
-    let text = paragraph.text();
-    let sentences = text.split_sentence_bound_indices().take_while(|(start, _)| *start <= position);
-    sentences.last().map_or("", |(_, sentence)| sentence).trim().to_owned()
+    let is_untouched = last.chosen.is_none() && model.learn.votes.counts(lesson).is_none();
+    (lesson.awaits_prediction() && is_untouched && is_presented(model, lesson)).then_some(question.line)
 }
 
-/// The texts that the audience reads on this page.
-pub(super) fn visible_prose(lesson: &LessonView) -> Vec<String> {
-    match last_question(lesson) {
-        Some((question, _)) => {
-            question.choices.iter().map(|choice| choice.text.clone()).chain([question.text.clone()]).collect()
-        }
-        None => lesson
-            .lesson
-            .scenes
-            .get(lesson.scene)
-            .map(|scene| scene.title.clone())
-            .into_iter()
-            .chain([main_point(lesson)])
-            .collect(),
-    }
-}
-
-/// A text that is wrapped into lines, in large or small letters.
-struct PresenterWrappedText {
-    lines: Vec<String>,
-    is_large: bool,
-}
-
-impl PresenterWrappedText {
-    fn new(text: &str, cells: u16, is_large: bool) -> PresenterWrappedText {
-        // Large letters must neither split a word nor omit a symbol.
-        let is_large = is_large
-            && text.split_whitespace().all(|word| has_large_letters(word) && width(word) <= cells / LARGE_LETTER_CELLS);
-        PresenterWrappedText { lines: wrap(text, if is_large { cells / LARGE_LETTER_CELLS } else { cells }), is_large }
-    }
-
-    fn height(&self) -> u16 {
-        let each = if self.is_large { LARGE_LETTER_CELLS } else { 1 };
-        u16::try_from(self.lines.len()).unwrap_or(u16::MAX).saturating_mul(each)
-    }
-
-    fn draw(&self, pen: &mut Pen<'_>, area: Rect, style: Style) {
-        if self.is_large {
-            return draw_large_text(pen, area, &self.lines, style);
-        }
-        for (line, y) in self.lines.iter().zip(area.y..area.bottom()) {
-            pen.draw_text(area.x, y, area.width, line, style);
-        }
-    }
-}
-
-/// The text below the cluster in presenter mode.
-enum PresenterFooter<'a> {
-    /// A question's choices.
-    Choices(&'a QuizQuestion, &'a LessonPage),
-    /// A short line.
-    Line(String),
+/// The text below the picture.
+enum Caption<'a> {
+    Sentence(String),
+    Question(&'a QuizQuestion, &'a LessonPage),
     /// An unexpected response of the cluster, in full.
     Failure(Vec<StyledLine>),
 }
 
-impl PresenterFooter<'_> {
-    fn new<'a>(lesson: &'a LessonView, theme: &Theme, cells: u16) -> PresenterFooter<'a> {
-        if matches!(lesson.state, LessonState::Broken(_)) {
-            let rows = RenderedLesson::new(lesson, theme, cells).rows;
-            return PresenterFooter::Failure(rows[rows.len().saturating_sub(usize::from(CLUSTER_ROWS_MIN))..].to_vec());
+/// The last question or the last page of text. Commands are for the presenter: a class reads sentences.
+fn page_caption<'a>(model: &Model, lesson: &'a LessonView) -> Caption<'a> {
+    let shows_introduction = question_after_text(model, lesson).is_some_and(|line| line > model.learn.introduced_line);
+    let pages = lesson.pages.iter().rev().skip(usize::from(shows_introduction));
+    let pages = pages.skip_while(|page| !matches!(page.part, ShownLessonPart::Question(_) | ShownLessonPart::Text(_)));
+
+    let mut paragraphs: Vec<&Paragraph> = Vec::new();
+    for page in pages {
+        match &page.part {
+            ShownLessonPart::Question(question) if paragraphs.is_empty() => return Caption::Question(question, page),
+            ShownLessonPart::Text(paragraph) => paragraphs.insert(0, paragraph),
+            _ => break,
+        }
+    }
+    Caption::Sentence(main_point(&paragraphs))
+}
+
+fn choose_caption<'a>(model: &Model, view: &ClusterView, lesson: &'a LessonView, cells: u16) -> Caption<'a> {
+    if matches!(lesson.state, LessonState::Broken(_)) {
+        let rows = RenderedLesson::new(lesson, &model.theme, cells).rows;
+        return Caption::Failure(rows[rows.len().saturating_sub(usize::from(CLUSTER_ROWS_MIN))..].to_vec());
+    }
+
+    let running = lesson.running_line().map(|line| line.number);
+    let slides = lesson.lesson.scenes.get(lesson.scene).map(captions::slide_captions).unwrap_or_default();
+    let slide = slides.into_iter().find(|(line, _)| Some(*line) == running && lesson.lesson.incident.is_none());
+    let needs_caption = slide.is_some() || (model.is_picture_only && lesson.lesson.prose().next().is_none());
+
+    match slide.map_or_else(|| page_caption(model, lesson), |(_, text)| Caption::Sentence(text)) {
+        Caption::Sentence(text) if text.is_empty() && needs_caption => {
+            Caption::Sentence(headline::cluster_headline(view).to_text())
+        }
+        caption => caption,
+    }
+}
+
+fn scene_title(lesson: &LessonView) -> &str {
+    lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str())
+}
+
+/// The texts that the audience reads on this page.
+pub(super) fn visible_prose(model: &Model, lesson: &LessonView) -> Vec<String> {
+    match page_caption(model, lesson) {
+        Caption::Question(question, _) => {
+            question.choices.iter().map(|choice| choice.text.clone()).chain([question.text.clone()]).collect()
+        }
+        Caption::Sentence(sentence) => vec![scene_title(lesson).to_owned(), sentence],
+        Caption::Failure(_) => Vec::new(),
+    }
+}
+
+/// A text that is wrapped into lines.
+struct WrappedText {
+    lines: Vec<String>,
+    /// The cells that a letter takes in each direction.
+    scale: u16,
+}
+
+impl WrappedText {
+    fn new(text: &str, cells: u16, scale: u16) -> WrappedText {
+        WrappedText { lines: if text.is_empty() { Vec::new() } else { wrap(text, cells / scale) }, scale }
+    }
+
+    fn height(&self) -> u16 {
+        u16::try_from(self.lines.len()).unwrap_or(u16::MAX).saturating_mul(self.scale)
+    }
+
+    /// Draws it at the top of an area, and returns the rest.
+    fn draw(&self, pen: &mut Pen<'_>, area: Rect, style: Style) -> Rect {
+        let rows = self.lines.iter().zip((area.y..area.bottom()).step_by(usize::from(self.scale)));
+        match &mut pen.svg_texts {
+            _ if self.scale == 1 => rows.for_each(|(line, y)| _ = pen.draw_text(area.x, y, area.width, line, style)),
+            Some(texts) => {
+                texts.extend(rows.map(|(line, y)| SvgLargeText {
+                    at: Position::new(area.x, y),
+                    text: line.clone(),
+                    style,
+                }));
+            }
+            None => draw_large_text(pen, area, &self.lines, style),
         }
 
-        match last_question(lesson) {
-            Some((question, page)) => PresenterFooter::Choices(question, page),
-            None => PresenterFooter::Line(main_point(lesson)),
+        let height = self.height().min(area.height);
+        Rect { y: area.y + height, height: area.height - height, ..area }
+    }
+}
+
+/// The room for captions, and the size of their letters.
+#[derive(Debug, Clone, Copy)]
+struct CaptionSpace {
+    columns: u16,
+    /// The most rows of a caption that leave the picture its size.
+    rows_max: u16,
+    /// The cells that a large letter takes in each direction.
+    scale: u16,
+    large_rows_max: u16,
+}
+
+/// The texts of a question. Each choice has a row below it, for the counted hands.
+struct QuestionLayout {
+    context: WrappedText,
+    last_sentence: WrappedText,
+    choices: Vec<WrappedText>,
+}
+
+impl QuestionLayout {
+    fn height(&self) -> u16 {
+        let choices = self.choices.iter().map(|choice| choice.height().saturating_add(1));
+        choices.chain([self.context.height(), self.last_sentence.height()]).fold(1, u16::saturating_add)
+    }
+}
+
+impl CaptionSpace {
+    /// A text in large letters, if it fits in that way with `other_rows`.
+    fn wrap(self, text: &str, other_rows: u16) -> WrappedText {
+        // Letters of blocks must neither split a word nor omit a symbol.
+        let can_be_large = self.scale != LARGE_LETTER_CELLS
+            || text.split_whitespace().all(|word| has_large_letters(word) && width(word) <= self.columns / self.scale);
+        let large = WrappedText::new(text, self.columns, self.scale);
+
+        let fits = large.height() <= self.large_rows_max.min(self.rows_max.saturating_sub(other_rows));
+        if can_be_large && fits { large } else { WrappedText::new(text, self.columns, 1) }
+    }
+
+    fn lay_out_question(self, question: &QuizQuestion) -> QuestionLayout {
+        let (context, last_sentence) = split_question(&question.text);
+        let choice_columns = self.columns.saturating_sub(CHOICE_INDENT);
+        let without_last = QuestionLayout {
+            context: WrappedText::new(context, self.columns, 1),
+            last_sentence: WrappedText::new("", self.columns, 1),
+            choices: question.choices.iter().map(|choice| WrappedText::new(&choice.text, choice_columns, 1)).collect(),
+        };
+        QuestionLayout { last_sentence: self.wrap(last_sentence, without_last.height()), ..without_last }
+    }
+
+    fn height_of(self, caption: &Caption<'_>) -> u16 {
+        match caption {
+            Caption::Sentence(text) => self.wrap(text, 0).height(),
+            Caption::Question(question, _) => self.lay_out_question(question).height(),
+            Caption::Failure(rows) => u16::try_from(rows.len()).unwrap_or(u16::MAX),
         }
     }
 
-    fn height(&self, cells: u16, is_large: bool) -> u16 {
-        match self {
-            PresenterFooter::Choices(question, page) => {
-                layout_choices(question, page, cells, is_large).iter().map(|choice| choice.height() + 1).sum()
-            }
-            PresenterFooter::Line(line) if line.is_empty() => 0,
-            PresenterFooter::Line(line) => PresenterWrappedText::new(line, cells, is_large).height(),
-            PresenterFooter::Failure(rows) => u16::try_from(rows.len()).unwrap_or(u16::MAX),
-        }
+    /// The rows of the highest caption among the pages of a lesson, or among its slides.
+    fn reserved_rows(self, lesson: &LessonView) -> u16 {
+        let definition = &*lesson.lesson;
+        let sentences: Vec<String> = match lesson.running_screenshot() {
+            Some(_) => definition.scenes.iter().flat_map(captions::slide_captions).map(|(_, text)| text).collect(),
+            None => captions::page_sentences(definition).collect(),
+        };
+        let questions = captions::questions(definition).filter(|_| lesson.running_screenshot().is_none());
+
+        // The cluster's headline stands in for a missing text, and its length varies.
+        let has_headlines = sentences.is_empty() || sentences.iter().any(String::is_empty);
+        let headline_rows = if has_headlines { (3 * self.scale).min(self.large_rows_max) } else { 0 };
+
+        let heights = sentences.iter().map(|text| self.wrap(text, 0).height());
+        let heights = heights.chain(questions.map(|question| self.lay_out_question(question).height()));
+        heights.fold(headline_rows, u16::max).min(self.rows_max)
     }
 }
 
@@ -181,90 +234,58 @@ pub(crate) fn draw_presenter_mode(
     let theme = pen.theme;
     pen.clear(area, ThemeBackgroundRole::Canvas);
     let inside = Rect { x: area.x + 2, width: area.width.saturating_sub(4), height: area.height - 1, ..area };
-    let footer = match PresenterFooter::new(lesson, theme, inside.width) {
-        // A script without prose gets the cluster's headline as its caption.
-        PresenterFooter::Line(line)
-            if line.is_empty() && model.is_picture_only && lesson.lesson.prose().next().is_none() =>
-        {
-            PresenterFooter::Line(headline::cluster_headline(view).to_text())
+
+    let is_svg = pen.svg_texts.is_some();
+    let title_scale =
+        if is_svg && width(scene_title(lesson)) <= inside.width / SVG_TEXT_SCALE { SVG_TEXT_SCALE } else { 1 };
+    let title_rows = if is_svg { SVG_TEXT_SCALE } else { 1 };
+    let title = WrappedText::new(scene_title(lesson), inside.width, title_scale);
+    title.draw(pen, Rect { height: title_rows + 1, ..inside }, theme.bold(ColorRole::Text));
+
+    // One row is between the title and the picture, and one between the picture and the caption.
+    let top = inside.y + title_rows + 1;
+    let shared_rows = inside.bottom().saturating_sub(top + 1);
+    let space = CaptionSpace {
+        columns: inside.width,
+        rows_max: shared_rows.saturating_sub(CLUSTER_ROWS_MIN.max(area.height * 2 / 5)),
+        scale: match (is_svg, model.learn.small_letters) {
+            (true, _) => SVG_TEXT_SCALE,
+            (false, true) => 1,
+            (false, false) => LARGE_LETTER_CELLS,
+        },
+        large_rows_max: area.height / 3,
+    };
+    let caption = choose_caption(model, view, lesson, inside.width);
+    let rows = space.reserved_rows(lesson).max(space.height_of(&caption)).min(shared_rows);
+
+    let stage = Rect { y: top, height: shared_rows - rows, ..area };
+    if stage.height >= 4 {
+        draw_embedded_screen(pen, model, view, lesson, ScreenLayout::for_lesson_pane(stage));
+    }
+    if let Some(notice) = loss_notice(view, lesson) {
+        pen.draw_text(inside.x, stage.bottom(), inside.width, &notice, theme.bold(ColorRole::Dead));
+    }
+
+    let below = Rect { y: stage.bottom() + 1, height: rows, ..inside };
+    match &caption {
+        Caption::Sentence(text) => _ = space.wrap(text, 0).draw(pen, below, theme.fg(ColorRole::Text)),
+        Caption::Question(question, page) => {
+            let layout = space.lay_out_question(question);
+            let rest = layout.context.draw(pen, below, theme.fg(ColorRole::Text));
+            let rest = layout.last_sentence.draw(pen, rest, theme.bold(ColorRole::Text));
+            let rest = Rect { y: rest.y + 1, height: rest.height.saturating_sub(1), ..rest };
+            draw_choices(pen, &model.learn.votes, lesson, (question, page), &layout.choices, rest);
         }
-        footer => footer,
-    };
-    let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
-    let caption = match &footer {
-        PresenterFooter::Choices(question, _) => last_sentence(&question.text),
-        _ => title,
-    };
-    let inside = match &footer {
-        PresenterFooter::Choices(question, _) => draw_question_context(pen, &question.text, inside),
-        _ => inside,
-    };
-    // Letters shrink until the described part has its rows.
-    let sizes: &[(bool, bool)] = match footer {
-        _ if model.learn.small_letters => &[],
-        // The sentence matters more than the title.
-        PresenterFooter::Line(_) => &[(true, true), (false, true), (true, false)],
-        _ => &[(true, true), (true, false)],
-    };
-    let head = |is_large| PresenterWrappedText::new(caption, inside.width, is_large);
-    let rest = |&&(head_is_large, is_large): &&(bool, bool)| {
-        let taken = head(head_is_large).height() + footer.height(inside.width, is_large) + 2;
-        inside.height.saturating_sub(taken) >= CLUSTER_ROWS_MIN
-    };
-    let (head_is_large, is_large) = sizes.iter().find(rest).copied().unwrap_or((false, false));
-    let head = head(head_is_large);
-    head.draw(pen, Rect { height: head.height(), ..inside }, theme.bold(ColorRole::Text));
-    let y = inside.y + head.height() + 1;
-    let rows = footer.height(inside.width, is_large).min(inside.bottom().saturating_sub(y));
-    let foot = Rect { y: inside.bottom() - rows, height: rows, ..inside };
-    match &footer {
-        PresenterFooter::Choices(question, page) => {
-            draw_choices(pen, &model.learn.votes, lesson, (question, page), foot, is_large);
-        }
-        PresenterFooter::Line(line) => {
-            PresenterWrappedText::new(line, foot.width, is_large).draw(pen, foot, theme.fg(ColorRole::Text))
-        }
-        PresenterFooter::Failure(lines) => {
-            for (row, y) in lines.iter().zip(foot.y..foot.bottom()) {
-                pen.draw_styled(foot.x, y, foot.width, row);
+        Caption::Failure(lines) => {
+            for (row, y) in lines.iter().zip(below.y..below.bottom()) {
+                pen.draw_styled(below.x, y, below.width, row);
             }
         }
     }
-    let stage = Rect { x: area.x, width: area.width, y, height: foot.y.saturating_sub(y + 1) };
-    if stage.height >= 4 {
-        super::view::draw_embedded_screen(pen, model, view, lesson, ScreenLayout::for_lesson_pane(stage));
-    }
+
     if !model.is_picture_only {
-        draw_key_hints(pen, model, lesson, area);
+        draw_key_hints(pen, model, view, lesson, matches!(caption, Caption::Question(..)), area);
     }
-}
-
-/// Draws the sentences of a question before its last one, in small letters. Returns the area below them.
-fn draw_question_context(pen: &mut Pen<'_>, question: &str, area: Rect) -> Rect {
-    let context = question.rsplit_once(last_sentence(question)).map_or("", |(context, _)| context.trim());
-    if context.is_empty() {
-        return area;
-    }
-    let text = PresenterWrappedText::new(context, area.width, false);
-    text.draw(pen, area, pen.theme.fg(ColorRole::Text));
-    let rows = text.height().min(area.height);
-    Rect { y: area.y + rows, height: area.height - rows, ..area }
-}
-
-/// The indentation of a choice: a revealed answer has a mark before its letter.
-fn choice_indent(page: &LessonPage, is_large: bool) -> (u16, u16) {
-    let mark = match (page.is_revealed, is_large) {
-        (false, _) => 0,
-        (true, true) => LARGE_LETTER_CELLS + 1,
-        (true, false) => 2,
-    };
-    (mark, mark + if is_large { 2 * LARGE_LETTER_CELLS } else { 4 })
-}
-
-/// The text of each choice. The row below it is for the counted hands.
-fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_large: bool) -> Vec<PresenterWrappedText> {
-    let cells = cells.saturating_sub(choice_indent(page, is_large).1);
-    question.choices.iter().map(|choice| PresenterWrappedText::new(&choice.text, cells, is_large)).collect()
 }
 
 /// The choices, one below the other.
@@ -273,61 +294,58 @@ fn draw_choices(
     votes: &QuizVotes,
     lesson: &LessonView,
     (question, page): (&QuizQuestion, &LessonPage),
-    area: Rect,
-    is_large: bool,
+    texts: &[WrappedText],
+    mut area: Rect,
 ) {
     let theme = pen.theme;
-    let (mark, indent) = choice_indent(page, is_large);
-    let mut y = area.y;
-    for (index, block) in layout_choices(question, page, area.width, is_large).iter().enumerate() {
-        let choice = &question.choices[index];
-        let is_chosen = page.chosen == Some(index);
-        let role = match (page.is_revealed, choice.is_right, is_chosen) {
-            (true, true, _) => ColorRole::Sync,
-            (true, false, true) => ColorRole::Dead,
-            (true, false, false) => ColorRole::Faint,
-            (false, ..) => ColorRole::Text,
-        };
-        let row = Rect { y, height: block.height().min(area.bottom().saturating_sub(y)), ..area };
-        if is_chosen && !page.is_revealed {
-            pen.set_background(row, ThemeBackgroundRole::Selection);
+    for (index, (choice, text)) in question.choices.iter().zip(texts).enumerate() {
+        if area.is_empty() {
+            return;
         }
-        let key = choice_letter(index).to_ascii_uppercase().to_string();
-        let key_role = if page.is_revealed { role } else { ColorRole::Focus };
-        if page.is_revealed && (choice.is_right || is_chosen) {
-            draw_answer_mark(pen, row, choice.is_right, block.is_large, theme.bold(role));
-        }
-        let beside = Rect { x: row.x + mark, width: row.width.saturating_sub(mark), ..row };
-        PresenterWrappedText { lines: vec![key], is_large: block.is_large }.draw(pen, beside, theme.bold(key_role));
-        let text = Rect { x: row.x + indent, width: row.width.saturating_sub(indent), ..row };
-        block.draw(pen, text, theme.bold(role));
-        y += block.height() + 1;
-        if y <= area.bottom() {
-            votes.draw_bar(pen, lesson, index, Rect { y: y - 1, height: 1, ..text }, role);
-        }
-    }
-}
 
-/// `✓` or `✕` as large as the letter beside it: the font of large letters has neither.
-fn draw_answer_mark(pen: &mut Pen<'_>, area: Rect, is_right: bool, is_large: bool, style: Style) {
-    const RIGHT: [&str; 4] = ["   ▟", "▖ ▟▘", "▜▟▘ ", " ▘  "];
-    const WRONG: [&str; 4] = ["▜▖▗▛", " ▜▛ ", "▗▛▜▖", "▀  ▀"];
-    if !is_large {
-        let glyph = if is_right { glyphs::DONE } else { glyphs::DEAD };
-        pen.draw_text(area.x, area.y, 1, glyph, style);
-        return;
-    }
-    for (line, y) in if is_right { RIGHT } else { WRONG }.into_iter().zip(area.y..area.bottom()) {
-        pen.draw_text(area.x, y, LARGE_LETTER_CELLS, line, style);
+        let is_chosen = page.chosen == Some(index);
+        let (mark, role) = match (page.is_revealed, choice.is_right, is_chosen) {
+            (true, true, _) => (glyphs::DONE, ColorRole::Sync),
+            (true, false, true) => (glyphs::DEAD, ColorRole::Dead),
+            (true, false, false) => (" ", ColorRole::Faint),
+            (false, ..) => (" ", ColorRole::Text),
+        };
+        if is_chosen && !page.is_revealed {
+            pen.set_background(Rect { height: text.height().min(area.height), ..area }, ThemeBackgroundRole::Selection);
+        }
+
+        let key = format!("{mark} {}", choice_letter(index).to_ascii_uppercase());
+        pen.draw_text(
+            area.x,
+            area.y,
+            CHOICE_INDENT,
+            &key,
+            theme.bold(if page.is_revealed { role } else { ColorRole::Focus }),
+        );
+        let beside = Rect { x: area.x + CHOICE_INDENT, width: area.width.saturating_sub(CHOICE_INDENT), ..area };
+        let rest = text.draw(pen, beside, theme.bold(role));
+        if !rest.is_empty() {
+            votes.draw_bar(pen, lesson, index, Rect { height: 1, ..rest }, role);
+        }
+        area = Rect { y: rest.y + 1, height: rest.height.saturating_sub(1), ..area };
     }
 }
 
 /// The last row: the keys of the presenter.
-fn draw_key_hints(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) {
+fn draw_key_hints(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    lesson: &LessonView,
+    shows_question: bool,
+    area: Rect,
+) {
     let theme = pen.theme;
     let y = area.bottom() - 1;
-    let on = match lesson.state {
-        LessonState::Asking => "let the clock run",
+    let next = model.learn.next_title.as_ref().map(|title| format!("next: {title}"));
+    let on = match (&lesson.state, &next) {
+        (LessonState::Asking, _) if shows_question => "let the clock run",
+        (LessonState::Finished, Some(next)) => next,
         _ => "continue",
     };
     let counts = [("0–9", "hands"), (glyphs::ENTER, "next choice"), ("Esc", "all counted")];
@@ -341,37 +359,28 @@ fn draw_key_hints(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: R
         ("Ctrl-↑ Ctrl-↓", "size"),
     ];
     let others = [(glyphs::ENTER, on), ("←", "back"), ("P", "leave presenter"), ("Ctrl-↑ Ctrl-↓", "bigger, smaller")];
-    let has_next_lesson = model.learn.course.last().is_some_and(|last| *last != lesson.lesson.name);
+    let has_next_lesson = next.is_some() || model.learn.course.last().is_some_and(|last| *last != lesson.lesson.name);
     let shown = match lesson.state {
         LessonState::Asking if model.learn.votes.choice_being_counted(lesson).is_some() => &counts[..],
-        LessonState::Asking => &question_keys[..],
+        LessonState::Asking if shows_question => &question_keys[..],
         LessonState::Finished if !has_next_lesson => &others[1..],
         _ => &others[..],
     };
-    let keys_end = pen.draw_keys(area.x + 2, y, area.width - 2, shown);
-    let state = if lesson.is_waiting() {
-        format!(" {} CLOCK STOPPED ", glyphs::HALTED)
-    } else {
-        format!(" {} ", glyphs::ALIVE)
-    };
+
+    // A speaker needs the address of real brokers to connect a client, so it comes before the keys.
+    let address = view.host.bootstrap_servers.split(',').next().filter(|_| view.host.world.is_none()).unwrap_or("");
+    let address = [styled(address, theme.fg(ColorRole::Client))];
+    let end = area.right().saturating_sub(if address[0].0.is_empty() { 0 } else { styled_width(&address) + 2 });
+    pen.draw_styled(end + 1, y, styled_width(&address), &address);
+    let keys_end = pen.draw_keys(area.x + 2, y, end.saturating_sub(area.x + 2), shown);
+
+    // Real brokers keep running while the lesson waits.
+    let is_stopped = lesson.is_waiting() && view.host.world.is_some();
+    let state = if is_stopped { format!(" {} CLOCK STOPPED ", glyphs::HALTED) } else { format!(" {} ", glyphs::ALIVE) };
     let step = format!("{}  {} / {}  ", lesson.lesson.title, lesson.scene + 1, lesson.lesson.scenes.len());
     let right = [
         styled(step, theme.fg(ColorRole::Dim)),
-        styled(state, theme.badge_style(if lesson.is_waiting() { ColorRole::Lag } else { ColorRole::Sync })),
+        styled(state, theme.badge_style(if is_stopped { ColorRole::Lag } else { ColorRole::Sync })),
     ];
-    pen.draw_styled_right(keys_end, area.right(), y, &right);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn presenter_mode_shows_the_last_sentence_of_a_question() {
-        assert_eq!(last_sentence("We kill the leader. Who leads next?"), "Who leads next?");
-        for whole in ["Who leads next?", "Two leaders: which one is right?", "Is min.insync.replicas met after 0.6 s?"]
-        {
-            assert_eq!(last_sentence(whole), whole);
-        }
-    }
+    pen.draw_styled_right(keys_end, end, y, &right);
 }

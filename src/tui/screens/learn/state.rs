@@ -35,6 +35,10 @@ pub struct LearnScreen {
     pub votes: QuizVotes,
     /// The names of the lessons that follow each other. The last one stays on its last page.
     pub course: Vec<String>,
+    /// The title of the lesson that the command line names after this one. Its console opens when this one ends.
+    pub next_title: Option<String>,
+    /// Presenter mode has shown the text before each question up to this line of the file.
+    pub introduced_line: usize,
 }
 
 impl LearnScreen {
@@ -83,5 +87,6 @@ impl LearnScreen {
         self.scroll = 0;
         self.last_text_state = (0, 0, false);
         self.first_unread_page = 0;
+        self.introduced_line = 0;
     }
 }

@@ -8,11 +8,9 @@ use crate::pen::{StyledText, split_to_width, styled, width};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::styled_text::{self, StyledLine};
 use crate::widgets::text_table::table_rows;
-use kafkarium_command::Command;
 use kafkarium_lessons::next_lesson;
 use kafkarium_view::lesson_model::{
-    LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion,
-    ShownLessonPart,
+    LessonScriptLine, LessonTextSpan, Paragraph, ParagraphContainer, ParagraphKind, QuizQuestion, ShownLessonPart,
 };
 use kafkarium_view::{LessonPage, LessonState, LessonView};
 use ratatui::style::Modifier;
@@ -163,22 +161,17 @@ impl RenderedLesson {
 
     /// `$ kill leader of orders-0`, and the output of the cluster.
     fn push_command(&mut self, line: &LessonScriptLine, output: &str, theme: &Theme, cells: u16) {
-        if !matches!(line.action, LessonScriptAction::Command(_) | LessonScriptAction::Advance(_)) {
-            return;
-        }
+        let Some(typed) = line.typed_command() else { return };
         let follows = self.rows.last().is_some_and(|row| row.first().is_some_and(|(text, _)| text.starts_with("$ ")));
         if !follows {
             self.push_blank_row();
         }
         self.push_wrapped(
             styled("$ ", theme.fg(ColorRole::Faint)),
-            &[styled(line.text.as_str(), theme.fg(ColorRole::Client))],
+            &[styled(typed, theme.fg(ColorRole::Client))],
             cells,
         );
-        // The result of a `wait` is in its line.
-        let is_wait =
-            matches!(&line.action, LessonScriptAction::Command(command) if matches!(**command, Command::Wait { .. }));
-        let is_silent = is_wait || output == format!("`{}` is done.", line.text);
+        let is_silent = output == format!("`{typed}` is done.");
         let lines: Vec<&str> = output.lines().filter(|_| !is_silent).collect();
 
         for output in lines.iter().take(OUTPUT_ROWS) {
@@ -238,14 +231,16 @@ impl RenderedLesson {
     fn push_lesson_status(&mut self, lesson: &LessonView, theme: &Theme, cells: u16) {
         match &lesson.state {
             LessonState::Running(_) | LessonState::Finished if lesson.incident.is_some() => {}
-            LessonState::Running(line) if lesson.lesson.screenshot_name(line).is_some() => {}
-            LessonState::Running(line) => {
-                let role = ColorRole::Lag;
-                self.push_wrapped(
-                    styled("$ ", theme.fg(ColorRole::Faint)),
-                    &[styled(format!("{line} …"), theme.fg(role))],
-                    cells,
-                );
+            LessonState::Running(_) => {
+                if let Some(typed) = lesson.running_line().and_then(LessonScriptLine::typed_command) {
+                    let prompt = styled("$ ", theme.fg(ColorRole::Faint));
+                    self.push_wrapped(prompt, &[styled(format!("{typed} …"), theme.fg(ColorRole::Lag))], cells);
+                }
+                if let Some(screenshot) = lesson.running_screenshot().filter(|one| !one.caption.is_empty()) {
+                    let style = theme.bold(ColorRole::Text);
+                    self.push_blank_row();
+                    self.push_wrapped(styled("", style), &[styled(screenshot.caption.as_str(), style)], cells);
+                }
             }
             LessonState::Broken(reason) => {
                 self.push_blank_row();

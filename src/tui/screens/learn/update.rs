@@ -56,7 +56,8 @@ pub fn is_echo(lesson: &LessonView, page: &LessonPage) -> bool {
     match &page.part {
         ShownLessonPart::Command { line, .. } => {
             let mut with_output = lesson.lesson.command_blocks().filter(|block| block.expected.is_some());
-            !with_output.any(|block| block.lines.last().is_some_and(|last| last.number == line.number))
+            line.typed_command().is_none()
+                || !with_output.any(|block| block.lines.last().is_some_and(|last| last.number == line.number))
         }
         ShownLessonPart::LessonScene(_) => true,
         ShownLessonPart::Text(_) | ShownLessonPart::Question(_) => false,
@@ -96,7 +97,7 @@ pub(super) fn has_more_text(model: &Model, lesson: &LessonView) -> bool {
 pub fn visible_prose(model: &Model) -> Vec<String> {
     let Some(lesson) = &model.view.lesson else { return Vec::new() };
     if is_presented(model, lesson) {
-        return presenter::visible_prose(lesson);
+        return presenter::visible_prose(model, lesson);
     }
     let Some((text, height)) = render_lesson(model, lesson) else { return Vec::new() };
 
@@ -116,8 +117,11 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     };
     match to {
         SelectionMove::Right => return open_or_advance_lesson(model),
-        SelectionMove::Left => return vec![Cmd::Lesson(LessonReaderAction::Back)],
-        SelectionMove::First => return vec![Cmd::Lesson(LessonReaderAction::Restart)],
+        SelectionMove::Left => return previous_page(model, lesson),
+        SelectionMove::First => {
+            model.learn.introduced_line = 0;
+            return vec![Cmd::Lesson(LessonReaderAction::Restart)];
+        }
         SelectionMove::Up | SelectionMove::Down if awaits_answer(lesson) => {
             let choices = model.learn.choice_count(lesson);
             let last = model.learn.choice_count(lesson).saturating_sub(1);
@@ -132,7 +136,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         // A presentation remote sends these two. In an incident they only scroll.
         SelectionMove::PageDown if lesson.incident.is_none() => return open_or_advance_lesson(model),
         SelectionMove::PageUp if lesson.incident.is_none() && (model.is_presenting || model.learn.scroll == 0) => {
-            return vec![Cmd::Lesson(LessonReaderAction::Back)];
+            return previous_page(model, lesson);
         }
         SelectionMove::PageUp => scroll(model, lesson, false, 8),
         SelectionMove::PageDown if !lesson.is_away => {
@@ -142,6 +146,17 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         SelectionMove::PageDown => {}
     }
     Vec::new()
+}
+
+/// Goes back by one page. In presenter mode, the text before a question is a page of its own.
+fn previous_page(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
+    if let Some(line) = presenter::question_after_text(model, lesson)
+        && model.learn.introduced_line >= line
+    {
+        model.learn.introduced_line = line - 1;
+        return Vec::new();
+    }
+    vec![Cmd::Lesson(LessonReaderAction::Back)]
 }
 
 /// Searches for a lesson, or in a lesson for a term.
@@ -158,6 +173,13 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
     let Some(lesson) = &view.lesson else {
         return model.learn.selected_lesson().map_or_else(Vec::new, |lesson| open_lesson(model, lesson));
     };
+    if let Some(line) = presenter::question_after_text(model, lesson)
+        && model.learn.introduced_line < line
+    {
+        model.learn.introduced_line = line;
+        return Vec::new();
+    }
+
     let is_answering = lesson.conceals_cause() && chosen_answer(lesson).is_some();
     if !lesson.is_away && !is_answering && try_page_down(model, lesson) {
         return Vec::new();
@@ -166,6 +188,9 @@ pub(super) fn open_or_advance_lesson(model: &mut Model) -> Vec<Cmd> {
         if let Some(index) = model.learn.course.iter().position(|name| *name == lesson.lesson.name) {
             let next = model.learn.course.get(index + 1).and_then(|name| kafkarium_lessons::lesson(name));
             return next.map_or_else(Vec::new, |next| open_lesson(model, next));
+        }
+        if model.learn.next_title.is_some() {
+            return vec![Cmd::Quit];
         }
         // One key too many must not end a talk.
         if model.is_presenting {

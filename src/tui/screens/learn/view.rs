@@ -29,7 +29,7 @@ use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::panel::Panel;
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_view::lesson_model::{LessonFocus, ShownLessonPart};
-use kafkarium_view::{ClusterView, ExplanationSubject, LessonState, LessonView};
+use kafkarium_view::{ClusterView, ExplanationSubject, LessonState, LessonView, Measured};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
@@ -251,10 +251,22 @@ fn draw_cluster_pane(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesso
         (Some(at_ms), true) if !lesson.is_away => format!("paused at {}", format_cluster_time(view, at_ms, 3)),
         _ => "time runs".to_owned(),
     };
-    let title = [styled(name, theme.bold(ColorRole::Text))];
+    let mut title = vec![styled(name, theme.bold(ColorRole::Text))];
+    title.extend(loss_notice(view, lesson).map(|text| styled(format!("  {text}"), theme.bold(ColorRole::Dead))));
     let time = [styled(time, theme.fg(ColorRole::Dim))];
     pen.draw_titled_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
     draw_embedded_screen(pen, model, view, lesson, layout_below_title(area));
+}
+
+/// How many acknowledged records were lost, if any were. A picture of something else must not hide that.
+pub(super) fn loss_notice(view: &ClusterView, lesson: &LessonView) -> Option<String> {
+    if lesson.awaits_prediction() || lesson.conceals_cause() {
+        return None;
+    }
+
+    let of_ledger = view.ledger.map(|ledger| Measured::Current(ledger.lost));
+    let lost = view.health.lost.as_ref().map(|lost| lost.count).or(of_ledger).filter(|lost| lost.value() > Some(0))?;
+    Some(format!("{} {} lost", glyphs::DEAD, lost.format(|count| pluralize(count, "acknowledged record"))))
 }
 
 /// Whether the lesson has begun, so that there is something to show.

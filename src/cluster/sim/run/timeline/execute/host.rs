@@ -123,7 +123,7 @@ impl ClusterCommandHost for SimTimeline {
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
         advance_until(self, within_ms, |world| predicate.evaluate_on(world).holds);
-        predicate.evaluate_on(self.world())
+        predicate.explain_on(self.world())
     }
 
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {

@@ -145,6 +145,10 @@ pub(crate) fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Resul
             .filter(|(id, node)| node.config.initial_voters.contains_key(id))
             .map(|(id, _)| *id)
             .collect(),
+        BrokerSelector::Suspended => {
+            let suspended = world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::Suspended);
+            suspended.map(|(id, _)| *id).collect()
+        }
         BrokerSelector::Killed => {
             let dead = world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::Off);
             dead.map(|(id, _)| *id).collect()
@@ -184,6 +188,7 @@ pub(crate) fn awaits_election(world: &World, command: &Command) -> bool {
             | BrokerSelector::ReplicasOf(..)
             | BrokerSelector::Nodes
             | BrokerSelector::Controllers
+            | BrokerSelector::Suspended
             | BrokerSelector::Killed => false,
         };
         resolve_brokers(world, selector)

@@ -234,6 +234,20 @@ impl ClusterPredicateValueSource for World {
         u64::try_from(number).ok()
     }
 
+    fn metadata_leader(&self, partition: &PartitionArg) -> Option<BrokerId> {
+        newest_image(self)?.partition(resolve_partition_id(self, partition)?)?.leader
+    }
+
+    fn counted_partitions(&self, metric: ClusterMetric) -> Vec<(&str, i32)> {
+        let partitions = newest_image(self).into_iter().flat_map(|image| image.partitions());
+        let counted = partitions.filter(|(_, _, state)| match metric {
+            ClusterMetric::UnderReplicated => state.is_under_replicated(),
+            ClusterMetric::Leaderless => serving_leader(self, state).is_none(),
+            _ => false,
+        });
+        counted.map(|(id, topic, _)| (topic.name.as_str(), id.partition)).collect()
+    }
+
     fn select_brokers(&self, selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
         super::resolve_brokers(self, selector).ok()
     }
