@@ -3,21 +3,18 @@
 //! Invariants: an offset of a partition is in the same column on every broker. All records of a cell are on the same replicas and on the same
 //! side of the high watermark, so no scale hides a record that only one replica has.
 
+use super::script::SceneScript;
 use super::{Scene, SceneInput, SceneLogRange, SceneShape, SceneSymbol, row_inside, skip_columns};
 use crate::glyphs;
 use crate::numbers::format_count;
 use crate::pen::{to_single_line, truncate_partition_name, width};
 use crate::theme::ColorRole;
 use crate::widgets::{controller_row, fault_summary, mark};
-use kafkarium_command::values::RateTimeUnit;
-use kafkarium_command::{Command, ProduceOrStopCommand};
-use kafkarium_view::lesson_model::{Lesson, LessonScriptAction};
 use kafkarium_view::{
     BrokerCard, BrokerState, PartitionDetailView, QuorumRoleView, ReplicaLogView, SCENE_VALUES_MAX, SceneLayer,
     TruncationStage,
 };
 use ratatui::layout::{Position, Rect};
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// From this width on, a broker has room for words beside its name.
@@ -180,17 +177,17 @@ impl LogColumns {
         let longest_name = input.partitions().map(|(_, partition)| width(&partition.name.to_string())).max();
         let has_names = input.geometry.partitions.len() > 1;
         let name_width = if has_names { 2 + longest_name.unwrap_or(0).min(row.width / 3) } else { 1 };
-        let tags_width = ISR_TAG_COLUMNS * u16::from(input.has_layer(SceneLayer::Isr))
-            + EPOCH_TAG_COLUMNS * u16::from(input.has_layer(SceneLayer::Epoch));
+        let script = SceneScript::of(input.view, input.options);
+        let needs_room = |layer| input.has_layer(layer) || script.is_some_and(|script| script.shows_layer(layer));
+        let tags_width = ISR_TAG_COLUMNS * u16::from(needs_room(SceneLayer::Isr))
+            + EPOCH_TAG_COLUMNS * u16::from(needs_room(SceneLayer::Epoch));
         let rest = skip_columns(row, name_width + 2);
         let records = Rect { width: rest.width.saturating_sub(tags_width).max(rest.width.min(4)), ..rest };
 
         // The scale is 1, or the next power of ten above what a cell needs.
         let cells = u64::from((records.width / 2).max(10));
-        let records_per_s = match script(input) {
-            Some(lesson) => {
-                scripted_records_per_s(lesson, &input.options.partition.topic) / input.topic.partition_count as u64
-            }
+        let records_per_s = match &script {
+            Some(script) => script.records_per_s() / input.topic.partition_count as u64,
             None => peak_records_per_s(input),
         };
         let needed_per_cell = records_per_s * ROW_SECONDS_MIN / cells;
@@ -201,33 +198,6 @@ impl LogColumns {
             records_per_cell: needed_per_cell.checked_ilog10().map_or(1, |digits| 10_i64.pow(digits + 1)),
         }
     }
-}
-
-/// The lesson that the scene illustrates. An audience reads a shorter row as a loss, so its logs keep one scale and stay full.
-fn script<'a>(input: &SceneInput<'a>) -> Option<&'a Lesson> {
-    input.view.lesson.as_ref().map(|view| &*view.lesson).filter(|lesson| lesson.incident.is_none())
-}
-
-/// The highest total rate at which the loads of a lesson write to a topic.
-fn scripted_records_per_s(lesson: &Lesson, topic: &str) -> u64 {
-    let mut loads = BTreeMap::new();
-    let mut peak = 0;
-    for line in lesson.command_lines() {
-        let LessonScriptAction::Command(command) = &line.action else { continue };
-        let Command::Produce(produce) = &**command else { continue };
-        match produce {
-            ProduceOrStopCommand::Records(load) if load.topic == topic => {
-                loads.extend(load.records.rate.map(|rate| (load.workload_name(), rate)));
-            }
-            ProduceOrStopCommand::Stop { name: Some(name) } => _ = loads.remove(name.as_str()),
-            ProduceOrStopCommand::Stop { name: None } => loads.clear(),
-            _ => {}
-        }
-
-        let per_second = loads.values().filter(|rate| rate.per == RateTimeUnit::Second);
-        peak = peak.max(per_second.map(|rate| u64::from(rate.count)).sum());
-    }
-    peak
 }
 
 /// The highest rate of a shown partition. It includes the topic's peak of the last minute, which keeps the scale during a failover.
@@ -266,7 +236,7 @@ impl OffsetAxis {
         // Outside a lesson the row moves by a third at a time: if it moved by one cell, a full row would never change. It leaves room for the cells that
         // a high watermark and a log end usually split off.
         let whole_cells = i64::from(if records_per_cell > 1 { count.saturating_sub(2).max(1) } else { count });
-        let step = if script(input).is_some() { 1 } else { i64::from(count / 3).max(1) };
+        let step = if SceneScript::of(input.view, input.options).is_some() { 1 } else { i64::from(count / 3).max(1) };
         let first_cell = start / records_per_cell;
         let end_cell = (visible_end + records_per_cell - 1) / records_per_cell;
         let excess_cells = (end_cell - first_cell - whole_cells).max(0);

@@ -4,6 +4,7 @@
 //! gives up, in this order: partitions, the frames of racks, the boxes of brokers, and brokers without a replica.
 
 use super::SceneOptions;
+use super::script::SceneScript;
 use kafkarium_view::{BrokerCard, BrokerId, ClusterView, PartitionDetailView, SceneTopicView};
 use ratatui::layout::{Constraint, Rect};
 
@@ -195,7 +196,7 @@ pub(super) struct SceneGeometry<'a> {
     pub legend: Rect,
     /// The room for the producers.
     pub producers: Rect,
-    /// The same for the consumers.
+    /// The same for the consumers; empty in a lesson without any.
     pub consumers: Rect,
     /// The partitions that have a row.
     pub partitions: &'a [(PartitionDetailView, Option<u64>)],
@@ -210,6 +211,14 @@ pub(super) struct SceneGeometry<'a> {
     pub has_client_boxes: bool,
     /// Whether the clients are above and below the brokers.
     pub is_vertical: bool,
+}
+
+/// Whether the topic has a consumer, or may get one. If not, the brokers take its columns.
+fn expects_consumers(view: &ClusterView, options: &SceneOptions) -> bool {
+    let mut reads =
+        view.pipelines.iter().flat_map(|graph| &graph.applications).flat_map(|application| &application.reads);
+    SceneScript::of(view, options).is_none_or(SceneScript::may_consume)
+        || reads.any(|edge| edge.topic == options.partition.topic)
 }
 
 impl<'a> SceneGeometry<'a> {
@@ -276,7 +285,12 @@ impl<'a> SceneGeometry<'a> {
             Rect { y: producers.bottom(), height: broker_height, ..producers }
         } else {
             let client_lane = (width / 9).saturating_sub(3).max(3);
-            let broker_width = width - 2 * (client_width + client_lane) - FOLLOWER_LANE;
+            let consumer_columns = if expects_consumers(view, options) { client_width + client_lane } else { 0 };
+            if consumer_columns == 0 {
+                geometry.consumers = Rect::default();
+            }
+            // The frame of a rack needs a column beyond the lane.
+            let broker_width = width - (client_width + client_lane) - consumer_columns.max(1) - FOLLOWER_LANE;
             Rect::new(body.x + client_width + client_lane, top, broker_width, broker_height)
         };
         geometry.stack_brokers(&cards, first_broker, rows.between_brokers, density.rack_frames > 0);

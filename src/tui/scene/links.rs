@@ -76,7 +76,7 @@ pub(super) fn add_clients_and_links(scene: &mut Scene, input: &SceneInput<'_>) {
 
     let source = add_clients(scene, input, "producer", &producers, None, input.geometry.producers);
     let lag = consumer_lag(input);
-    let sink = (!consumers.is_empty())
+    let sink = (!consumers.is_empty() && !input.geometry.consumers.is_empty())
         .then(|| add_clients(scene, input, "consumer", &consumers, lag, input.geometry.consumers));
 
     let links: Vec<SceneLink<'_>> =

@@ -23,6 +23,7 @@ mod geometry;
 mod legend;
 mod links;
 mod log_cells;
+mod script;
 mod sentence;
 mod svg;
 

@@ -207,3 +207,51 @@ fn commands_for_any_cluster_take_brokers_by_their_role() {
     assert_eq!(code, Some(0), "{text}");
     server.ctl("wait replicas t-0 = 3,1 --within 60s");
 }
+
+#[test]
+fn slides_have_captions_keep_their_scale_and_report_a_loss() {
+    let home = tempfile::tempdir().expect("a folder");
+    let commands = "focus scene t\ntopic create t --assignment 2:3:1\nproduce t --rate 20/s --acks 1\nrun 3s\n\
+                    screenshot before.txt All is well.\nlink cut 2 1,3\nrun 300ms\nkill 2\nrun 1500ms\n\
+                    screenshot after.txt\nfocus quorum\nscreenshot quorum.svg";
+    fs::write(home.path().join("story.md"), script("seed: 1", commands)).expect("written");
+    let (code, text) = run_with_stdin(home.path(), &["play", "story.md", "--picture", "--screenshots=slides"], "");
+    assert_eq!(code, Some(0), "{text}");
+
+    let read = |file: &str| fs::read_to_string(home.path().join("slides").join(file)).expect(file);
+    let [before, after, quorum] = ["before.txt", "after.txt", "quorum.svg"].map(read);
+    assert!(before.contains("All is well.") && !before.contains("consumer"), "{before}");
+    assert!(after.contains("That is all."), "{after}");
+    let cells = |slide: &str| slide.lines().map(|row| row.matches(['■', '□']).count()).max();
+    assert!(cells(&after) >= cells(&before), "{before}\n{after}");
+
+    let caption = quorum.lines().find(|element| element.contains("That is all.")).expect("text");
+    assert!(caption.contains("font-size=\"30\"") && quorum.contains("lost</text>"), "{quorum}");
+}
+
+#[test]
+fn a_suspended_leader_is_resumed_by_its_role() {
+    for role in ["leader of t-0", "suspended"] {
+        let commands = format!(
+            "topic create t --assignment 2:3:1\nrun 1s\nsuspend leader of t-0\nrun 1s\nresume {role}\nrun 1s\nexpect epoch t-0 = 0"
+        );
+        let (code, text) = check("timing: kafka", &commands);
+        assert_eq!(code, Some(0), "{text}");
+    }
+}
+
+#[test]
+fn a_false_count_names_its_partitions() {
+    let commands =
+        "topic create t --assignment 2:3:1\nconsume t --group g --name c\nrun 1s\nstop 3\nexpect under-replicated = 1";
+    let (code, text) = check("seed: 1", commands);
+    assert!(code == Some(1) && text.contains("is 51 (t-0, and 50 of internal topics, which count too)"), "{text}");
+}
+
+#[test]
+fn a_named_file_is_checked_on_real_brokers() {
+    let home = tempfile::tempdir().expect("a folder");
+    fs::write(home.path().join("story.md"), script("seed: 1", "kill 7")).expect("written");
+    let (code, text) = run_with_stdin(home.path(), &["play", "--check", "--live", "--timing=tolerant", "story.md"], "");
+    assert!(code == Some(1) && text.contains("0 passed, 1 failed"), "{text}");
+}
