@@ -1,8 +1,8 @@
 //! Checks what a console shows of a seed against what the simulator knows: `kafkarium sim --assess`.
 //!
 //! The seed runs up to a random moment. Then its faults stay for longer than the tolerance, so that nothing can pass as late. Then
-//! links and disks heal, and each remedy is tried on a copy, and so are previews of further faults. At last every node starts, and the findings have to end. All the while
-//! a user changes screens and selections at random.
+//! links and disks heal, and each remedy is tried on a copy, and so are previews of further faults. At last every node starts,
+//! and the findings have to end. All the while a user changes screens and selections at random.
 //!
 //! Not here: the rules of the brokers (`check`). The tests are in `cluster/attached/assessment_tests`, which has both consoles.
 

@@ -24,7 +24,7 @@ pub enum ClusterPane {
 pub enum ClientRow {
     /// One of the console's loads, by its name.
     Load(Arc<str>),
-    /// One of its consumers.
+    /// A group member that the console has started, by its client id.
     Consumer(Arc<str>),
     Group(Arc<str>),
     Error(ClientErrorKey),
