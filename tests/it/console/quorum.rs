@@ -190,7 +190,7 @@ fn a_controller_that_is_cut_off_a_lost_quorum_and_no_broker() {
     );
 
     let mut fixture = lost_quorum();
-    assert_shows(&fixture.text(80, 24, ""), &["Pre-votes for epoch 2", "1 of 2 needed", "too few run"]);
+    assert_shows(&fixture.text(80, 24, ""), &["Pre-votes for epoch 2", "1 of 2 needed", "Only 1 of 3 voters is up"]);
     assert_shows(&fixture.text(120, 36, "w"), &["Why can no controller be elected?", "1 of 3 voters runs"]);
 
     fixture.execute("kill 3");

@@ -219,7 +219,11 @@ fn a_commit_below_min_isr_fails_and_takes_effect_when_a_replica_returns() {
         .with_group_id(m::GroupId(to_str_bytes(GROUP)))
         .with_generation_id_or_member_epoch(-1)
         .with_topics(vec![topic]);
-    let response = call!(world => coordinator, OffsetCommit, 8, commit);
+    let token = world.send_to(coordinator, 8, Request::OffsetCommit(commit));
+
+    // The commit waits for `offsets.commit.timeout.ms`.
+    world.advance(5_000);
+    let Response::OffsetCommit(response) = world.wait_for_response(token) else { panic!("another response") };
     assert_eq!(error(response.topics[0].partitions[0].error_code), ErrorCode::CoordinatorNotAvailable);
     assert_eq!(world.fetch_offset(false), Ok(-1));
 

@@ -173,10 +173,7 @@ fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
     let explanation = host.explain(ExplanationSubject::Partition(PartitionName::new("orders", 0)));
     assert_eq!(explanation[1], "orders-0's high watermark waits for broker 3.");
     assert!(explanation[2].ends_with("One of these is at fault: broker 3, link 1 ⇄ 3."), "{explanation:?}");
-    assert!(
-        explanation[3].contains("leaves the ISR (replica.lag.time.max.ms: 1 s here, 30 s in Kafka)"),
-        "{explanation:?}"
-    );
+    assert_eq!(explanation.len(), 3, "a follower that is only slow may stay in the ISR: {explanation:?}");
     host.stalled.clear();
     host.advance(100);
     host.report_snapshots();
