@@ -739,7 +739,7 @@ pub enum ExplanationSubject {
     Broker(BrokerId),
     /// The state of a consumer group.
     Group(Arc<str>),
-    /// Why an application reads fewer records than are written, or that it keeps up.
+    /// Why an application reads fewer records than are written, or else its lag.
     Application(Arc<str>),
     /// The present controller, or why there is none.
     Quorum,

@@ -101,6 +101,8 @@ fn observed_value(api: &dyn ClusterApi, what: &str, other: &str) -> String {
         Reply::Failed { reason, .. } => reason,
     };
     let (_, values) = text.rsplit_once(" is ").unwrap_or_else(|| panic!("{what}: {text}"));
+    // A count is followed by the names of its partitions.
+    let values = values.split_once(" (").map_or(values, |(count, _)| count);
     let mut values: Vec<&str> = values.trim_end_matches('.').split(',').collect();
     values.sort_unstable();
     values.join(",")

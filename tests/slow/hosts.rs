@@ -125,6 +125,8 @@ const SCRIPT: &str = "
     wait isr orders-0 = 1,2,3 --within 60s
     broker add
     broker list
+    broker describe 1 ~ addresses and folders
+    broker describe 9
     spread --plan
     spread spare ~ how far the last move has come
     topic replicate spare 3 --plan ~ how large it is

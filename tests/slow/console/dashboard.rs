@@ -7,7 +7,7 @@ use crate::support::console::simulated::SimConsoles;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::theme::ThemeName;
-use kafkarium_view::TimelineEventKind;
+use kafkarium_view::{GroupLagTrend, TimelineEventKind};
 
 /// The rows of the small screen that contain a text.
 fn rows_with(sim: &mut SimConsoles, text: &str) -> Vec<String> {
@@ -93,6 +93,10 @@ fn writes_below_min_insync_replicas_are_named() {
     assert_eq!((rows_with(&mut sim, "HEALTHY").len(), rows_with(&mut sim, "NOT_ENOUGH").len()), (1, 0));
 }
 
+fn trend_of_first_group(sim: &SimConsoles) -> GroupLagTrend {
+    sim.consoles[0].view.group_summaries.as_ref().expect("the first screen lists groups").rows[0].trend
+}
+
 #[test]
 fn a_throttled_group_is_not_said_to_keep_up_between_its_rare_commits() {
     let mut sim = SimConsoles::new(3);
@@ -102,7 +106,7 @@ fn a_throttled_group_is_not_said_to_keep_up_between_its_rare_commits() {
     sim.advance(30_000);
     for _ in 0..60 {
         sim.advance(1_000);
-        assert!(!rows_with(&mut sim, " billing   ")[0].contains("keeps up"), "{}", sim.screens());
+        assert_ne!(trend_of_first_group(&sim), GroupLagTrend::KeepsUp, "{}", sim.screens());
     }
 }
 
@@ -130,7 +134,7 @@ fn a_group_without_a_member_is_named_and_then_its_deleted_records() {
     let mut sim = SimConsoles::new(3);
     sim.execute("consume orders --group billing --name ann");
     sim.advance(8_000);
-    assert!(rows_with(&mut sim, " billing   ")[0].contains("keeps up"), "{}", sim.screens());
+    assert_eq!(trend_of_first_group(&sim), GroupLagTrend::KeepsUp, "{}", sim.screens());
     sim.execute("consume stop ann");
     sim.advance(16_000);
     assert_diagnosis(&mut sim, "LAG GROWS", "It has no member");

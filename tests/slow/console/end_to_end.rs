@@ -210,7 +210,7 @@ fn the_readers_of_the_demo_can_be_paused_slowed_and_killed() {
     terminal.keys("4");
     terminal.wait_until("both readers in their group", |terminal| {
         let text = terminal.text();
-        text.contains("orders-app-1") && text.contains("orders-app-2") && text.contains("all members read, ")
+        text.contains("orders-app-1") && text.contains("orders-app-2") && text.contains("members are assigned, ")
     });
     terminal.keys(":consume pause orders-app-1\r");
     terminal.wait_for_text("orders-app-1 is paused");
@@ -224,7 +224,7 @@ fn the_readers_of_the_demo_can_be_paused_slowed_and_killed() {
     terminal.wait_until("the other to read alone", |terminal| {
         let text = terminal.text();
         // After a kill during a rebalance, the reason is the rebalance, not its silence.
-        (text.contains("was silent for 3 s") || text.contains("1 member ")) && text.contains("all members read, ")
+        (text.contains("was silent for 3 s") || text.contains("1 member ")) && text.contains("members are assigned, ")
     });
     terminal.wait_for_text("0 lost   0 duplicated");
     terminal.keys("q");

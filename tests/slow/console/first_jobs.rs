@@ -85,7 +85,7 @@ fn kill_and_start_a_leader(terminal: &mut PtyTerminal) {
 }
 
 fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
-    wait_for_row(terminal, &["orders-app", "keeps up"]);
+    wait_for_row(terminal, &["orders-app ", "≤ 2 s"]);
     select_row(terminal, "orders-app");
     terminal.keys("\r");
     press(terminal, "Tab", "Tab pane");
@@ -100,7 +100,7 @@ fn let_a_lag_grow_and_recover(terminal: &mut PtyTerminal) {
     wait_for_row(terminal, &["LAG GROWS", "orders-app"]);
     wait_for_row(terminal, &["orders-app", "grows: "]);
     press(terminal, "u", "u undo");
-    wait_for_row(terminal, &["orders-app", "keeps up"]);
+    wait_for_row(terminal, &["orders-app ", "≤ 2 s"]);
     terminal.wait_for_text("HEALTHY");
 }
 

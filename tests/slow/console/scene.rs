@@ -244,7 +244,10 @@ fn partitions_racks_layers_and_many_brokers() {
     let ascii = Theme { ascii: true, ..Theme::new(ThemeName::Mono) };
     let mut five = console(SimRun::interactive(11, 5), "4:5:3", 4, ascii, (80, 24));
     let mut nine = console(SimRun::interactive(11, 9), "4:5:3", 4, Theme::new(ThemeName::Dark), (80, 24));
-    assert!(five.text().is_ascii() && five.text().matches('?').count() == five.text().matches("? help").count() + 1);
+
+    // A glyph without an ASCII form would become a question mark.
+    let text = five.text().replace("? help", "").replace("? more", "").replace("why?", "");
+    assert!(text.is_ascii() && !text.contains('?'), "{text}");
     insta::assert_snapshot!("scene_variants", [&mut large, &mut five, &mut nine].map(screen).join("\n\n"));
 }
 

@@ -59,7 +59,7 @@ fn a_lost_quorum_and_no_broker_at_all() {
 }
 
 #[test]
-fn a_preview_is_shown_in_full_on_a_small_terminal() {
+fn a_preview_on_a_small_terminal_begins_with_the_loss_of_the_controller() {
     let mut world = SimulatedConsole::new(Theme::new(ThemeName::Dark), 80, 24);
     world.execute("kill 2");
     world.advance(2_000);
@@ -67,7 +67,7 @@ fn a_preview_is_shown_in_full_on_a_small_terminal() {
     world.model.cluster.broker = Some(BrokerId(3));
     world.keys("1O");
     let text = world.text();
-    assert!(text.contains("powerloss 3  ▲ Leaves 1 of 3 voters: no controller until one returns."), "{text}");
+    assert!(text.contains("powerloss 3  ▲ Leaves 1 of 3 voters: no controller. 8 partitions"), "{text}");
 }
 
 #[test]

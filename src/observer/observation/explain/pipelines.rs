@@ -6,7 +6,8 @@
 use super::{Explainer, explanation_of};
 use kafkarium_base::format::{format_duration, format_thousands};
 use kafkarium_view::{
-    CausalExplanation, CausalExplanationStep, GroupState, PipelineApplication, PipelineBottleneck, TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, GroupState, Measured, PipelineApplication, PipelineBottleneck,
+    TimelineEventKind,
 };
 
 /// A consumer that takes longer between two polls is busy with its records, in milliseconds.
@@ -38,7 +39,7 @@ impl Explainer<'_> {
         Some(explanation)
     }
 
-    /// What slows an application, and whether it keeps up.
+    /// What slows an application, or else its lag.
     fn throughput_steps(
         &self,
         application: &PipelineApplication,
@@ -62,8 +63,8 @@ impl Explainer<'_> {
             let text = format!("It takes {takes} records/s of {offered}, and {} wait.", format_number(*waits));
             steps.push(self.present_step(TimelineEventKind::HighWatermarkStalled, text));
         } else if application.throttle_ms == 0 {
-            let lag: u64 = application.reads.iter().filter_map(|edge| edge.waits.current()).sum();
-            let text = format!("It keeps up: {} records wait for it.", format_number(lag));
+            let lag = Measured::sum(application.reads.iter().map(|edge| edge.waits));
+            let text = format!("Its lag is {}.", lag.describe(format_number));
             steps.push(self.present_step(TimelineEventKind::GroupStable, text));
         }
         steps
