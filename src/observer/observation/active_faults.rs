@@ -90,6 +90,12 @@ impl ObservedFaults {
         self.links.get(&link).map(|observed| &observed.report)
     }
 
+    /// Whether a link has a limited throughput, and no fault that stops or loses messages.
+    pub(crate) fn is_throttled(&self, link: Link) -> bool {
+        let Some(NetworkLinkReport { faults, .. }) = self.link_report(link) else { return false };
+        faults.bytes_per_s.is_some() && !faults.is_cut && !faults.is_held && faults.loss_per_million == 0
+    }
+
     /// The traffic of a link, if its host counts it.
     pub(crate) fn counted_traffic(&self, link: Link) -> Option<LinkTraffic> {
         let link = self.links.get(&link).filter(|link| link.report.passed.is_some())?;

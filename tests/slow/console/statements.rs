@@ -98,3 +98,32 @@ fn a_share_group_beyond_the_end_of_a_log_is_reported() {
     ];
     assert_event(&console_after(1, 5_000, &script), "Kafka would keep a share group beyond the end of t-0");
 }
+
+#[test]
+fn a_throttled_link_is_slow_and_not_down() {
+    let script = [
+        "topic create t --assignment 1:2:3",
+        "produce t --rate 200/s --size 2000 --acks 1",
+        "link throttle 1 3 30KiB/s",
+    ];
+    let mut console = console_after(0, 1_000, &script);
+
+    let mut findings = String::new();
+    for _ in 0..10 {
+        console.advance(1_000);
+        findings += &format!("{:?}", console.stage.execute(parse_line("status --why").expect("a command")));
+    }
+    assert!(findings.contains("slow_link") && !findings.contains("link_down"), "{findings}");
+}
+
+#[test]
+fn records_that_only_a_dead_replica_has_are_not_hatched() {
+    let script = ["topic create t --assignment 1:2:3", "produce t --rate 20/s", "kill 1", "kill 2", "wipe 3"];
+    let mut console = console_after(3, 3_000, &script);
+    console.keys("2");
+    console.advance(500);
+
+    let text = console.text();
+    assert_shows(&text, &["‹ t-0 ›", "LEO 0"]);
+    assert!(!text.contains('╱'), "{text}");
+}

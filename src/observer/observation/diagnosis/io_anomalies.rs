@@ -133,7 +133,12 @@ impl BrokerIoAnomalyDetector {
     }
 
     /// Judges the disk of a running broker, and the links to it. A sender repeats a request after `request_timeout_ms`.
-    pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot, request_timeout_ms: u64) {
+    pub(crate) fn apply_snapshot(
+        &mut self,
+        snapshot: &BrokerSnapshot,
+        request_timeout_ms: u64,
+        is_throttled: impl Fn(Link) -> bool,
+    ) {
         let id = snapshot.broker;
         let now_ms = snapshot.at.as_millis();
         let metrics = &snapshot.io;
@@ -148,8 +153,15 @@ impl BrokerIoAnomalyDetector {
             // A link that the sender no longer uses may have healed.
             let is_used = sent_ms >= valid_since_ms && now_ms < sent_ms + request_timeout_ms + CURRENT_MS;
             let progress = self.links.entry((*from, id)).or_default();
-            let anomaly =
+            let mut anomaly =
                 progress.detect_anomaly(is_used.then_some(sent_ms), metrics.received.get(from), valid_since_ms, now_ms);
+
+            // Brokers count whole messages, so they cannot tell a link that is down from one that still passes the bytes of a large message.
+            if let Some(MeasuredAnomaly { kind: DiskOrNetworkAnomalyKind::Silent, since_ms }) = anomaly
+                && is_throttled((*from, id))
+            {
+                anomaly = TimedOperation::between(since_ms, now_ms).slowness();
+            }
             judged.push((MonitoredDiskOrLink::Link(*from, id), anomaly));
         }
 

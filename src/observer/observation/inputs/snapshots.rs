@@ -103,7 +103,8 @@ impl Observer {
                 self.replace_image(&snapshot.image);
             }
             if is_running {
-                self.brokers.io_mut().apply_snapshot(snapshot, self.host.setup().cluster.peer_request_timeout_ms);
+                let timeout_ms = self.host.setup().cluster.peer_request_timeout_ms;
+                self.brokers.io_mut().apply_snapshot(snapshot, timeout_ms, |link| self.faults.is_throttled(link));
             }
         }
 

@@ -28,8 +28,6 @@ use std::ops::Range;
 const LSO: &str = "┊";
 /// The point of a truncation.
 const CUT_POINT: &str = "⇤";
-/// For records that only a dead broker has.
-const ONLY_HERE_LABEL: &str = "only here";
 /// For records that only other replicas have.
 const NOTHING_HERE_LABEL: &str = "nothing here";
 /// For records that were deleted by compaction.
@@ -397,14 +395,6 @@ fn draw_annotations(
     }
 }
 
-/// The first offset of the records that only a dead broker has.
-fn first_unreplicated_offset(detail: &PartitionDetailView, replica: &ReplicaLogView) -> Option<i64> {
-    let is_dead = matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
-    let others = detail.replicas.iter().filter(|other| other.broker != replica.broker);
-    let ends: Option<Vec<i64>> = others.map(|other| other.log_end).collect();
-    ends?.into_iter().max().filter(|from| is_dead && replica.log_end > Some(*from))
-}
-
 /// The end of a log that is hatched.
 struct HatchedRange {
     from: i64,
@@ -414,7 +404,7 @@ struct HatchedRange {
     word: &'static str,
 }
 
-/// The records of a replica that will be truncated, were just truncated, or are only on a dead broker. During a replay, those of its step.
+/// The records of a replica that will be truncated, or were just truncated. During a replay, those of its step.
 fn hatched_range(
     detail: &PartitionDetailView,
     replica: &ReplicaLogView,
@@ -434,11 +424,8 @@ fn hatched_range(
     if let Some((from, to)) = replica.diverges_at.zip(replica.log_end) {
         return Some(HatchedRange { from, to, word: "to cut" });
     }
-    if let Some((from, to)) = truncated_range(detail, replica) {
-        return Some(HatchedRange { from, to, word: "cut" });
-    }
-    let from = first_unreplicated_offset(detail, replica)?;
-    Some(HatchedRange { from, to: replica.log_end?, word: ONLY_HERE_LABEL })
+    let (from, to) = truncated_range(detail, replica)?;
+    Some(HatchedRange { from, to, word: "cut" })
 }
 
 /// Draws the [`hatched_range`] of a replica, with the number of its records.
@@ -452,19 +439,14 @@ fn draw_divergent_tail(
 ) {
     let theme = pen.theme;
     let Some(HatchedRange { from, to, word }) = hatched_range(detail, replica, replay_step) else { return };
-    let mut columns = axis.columns_of(from, to);
-    if word == ONLY_HERE_LABEL && detail.high_watermark.and_then(|high| axis.column_of(high)) == Some(columns.start) {
-        // The line of the high watermark passes all replicas.
-        columns.start += 1;
-    }
+    let columns = axis.columns_of(from, to);
     let cells = columns.end.saturating_sub(columns.start);
     if cells == 0 {
         return;
     }
 
     // Records that were fetched since are drawn normally, and only the last row shows the truncation.
-    let has_regrown =
-        word != ONLY_HERE_LABEL && replica.diverges_at.is_none() && replica.log_end.is_some_and(|end| end > from);
+    let has_regrown = replica.diverges_at.is_none() && replica.log_end.is_some_and(|end| end > from);
     if has_regrown && track.height == 1 {
         return;
     }
@@ -472,9 +454,7 @@ fn draw_divergent_tail(
     for y in top..track.y + track.height {
         pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::ThemeBackgroundRole::Canvas);
         pen.draw_repeated_glyph(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
-        if word != ONLY_HERE_LABEL {
-            pen.draw_text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
-        }
+        pen.draw_text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
     }
 
     let chip = format!(" {} {word} ", format_offset(to - from));
