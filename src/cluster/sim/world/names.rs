@@ -5,8 +5,6 @@ use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 
 /// Seeds set neither quotas nor ACLs: only commands cause this.
 const CLIENTS_LIMITED: &str = "clients limited";
-/// Seeds never wipe a last replica or change `min.insync.replicas` without a leader.
-const KAFKA_DIFFERS: &str = "differences from Kafka";
 
 /// A message between brokers as traces name it.
 pub(super) fn message_name(message: &PeerMessage) -> &'static str {
@@ -36,7 +34,7 @@ pub(super) fn event_counter_name(kind: &EventKind) -> &'static str {
         EventKind::IsrChanged { .. } => "ISR expansions",
         EventKind::TopicCreated { .. } => "topics created",
         EventKind::TopicDeleted { .. } => "topics deleted",
-        EventKind::KafkaDiffers { .. } => KAFKA_DIFFERS,
+        EventKind::KafkaDiffers { .. } => "differences from Kafka",
         EventKind::ReassignmentDone { .. } => "reassignments",
         EventKind::BecameLeader { .. } => "new leaders",
         EventKind::BecameFollower { .. } => "new followers",
