@@ -446,7 +446,8 @@ impl PolledClusterEventEmitter {
                 EventKind::IsrChanged { partition, isr, elr, shrunk },
             );
         }
-        if old.is_reassigning() && !new.is_reassigning() && !same(&old.replicas, &new.replicas) {
+        let was_cancelled = old.adding.iter().any(|broker| !new.replicas.contains(broker));
+        if old.is_reassigning() && !new.is_reassigning() && !was_cancelled && !same(&old.replicas, &new.replicas) {
             let replicas = new.replicas.clone();
             self.emit_event(observer, CausalEventId::HOST, None, EventKind::ReassignmentDone { partition, replicas });
         }

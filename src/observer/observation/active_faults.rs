@@ -140,10 +140,9 @@ impl ObservedFaults {
         self.ongoing_events.iter().any(|event| event.faults.contains(&fault))
     }
 
-    /// Whether one of two brokers cannot reach the other.
-    pub(crate) fn is_cut_between(&self, one: BrokerId, other: BrokerId) -> bool {
-        let is_cut = |link: Link| self.links.get(&link).is_some_and(|observed| observed.report.faults.is_cut);
-        is_cut((one, other)) || is_cut((other, one))
+    /// Whether one direction of a link is cut.
+    pub(crate) fn is_cut(&self, link: Link) -> bool {
+        self.link_report(link).is_some_and(|report| report.faults.is_cut)
     }
 
     /// Sets the faults and the traffic of links.

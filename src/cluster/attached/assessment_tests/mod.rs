@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 12] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 15] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -24,10 +24,13 @@ const HOSTED_REGRESSION_SEEDS: [u64; 12] = [
     3_000_775,     // A zombie loses records, and its successor dies.
     4_000_560,     // Two controllers decide the same leader epoch.
     2_026_123_582, // A disk becomes slow soon after a stall that has another cause.
+    7_100_148,     // A controller that still receives fetches over a one-way cut does not resign.
+    7_100_207,     // A share group appears between two samples.
+    7_100_253,     // A fenced broker returns to its ISRs under the next controller.
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 17] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 20] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -45,6 +48,9 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 17] = [
     4_000_890, // Records have arrived while the console reached no leader.
     5_000_022, // The last answer before the console is cut off is not about the newest controller.
     5_000_143, // The console was cut off between a commit and the next report of its partition.
+    7_100_007, // A broker that has never registered is known only as a voter.
+    7_100_029, // A voter runs, and answers no client while there is no controller.
+    7_100_314, // A reassignment is cancelled while the console cannot list them.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

@@ -77,11 +77,22 @@ fn to_partition_state(
 
     let previous =
         |list: fn(&PartitionState) -> &Vec<BrokerId>| known.map(|known| list(known).clone()).unwrap_or_default();
+
+    // Only a controller lists reassignments, so one may be over while the last list still has it.
+    let mut adding = previous(|known| &known.adding);
+    let mut removing = previous(|known| &known.removing);
+    let has_left = adding.iter().chain(&removing).any(|broker| !replicas.contains(broker));
+    let is_complete = removing.is_empty() && adding.iter().all(|broker| isr.contains(broker));
+    if has_left || is_complete {
+        adding.clear();
+        removing.clear();
+    }
+
     PartitionState {
         elr: previous(|known| &known.elr).into_iter().filter(|broker| !isr.contains(broker)).collect(),
         last_known_elr: Vec::new(),
-        adding: previous(|known| &known.adding),
-        removing: previous(|known| &known.removing),
+        adding,
+        removing,
         replicas,
         isr,
         leader,

@@ -3,6 +3,7 @@
 use super::history::RunHistory;
 use super::predictions::copy_of;
 use super::truth::{PartitionTruth, Truth};
+use crate::clients::SimClientRole;
 use crate::run::SimRun;
 use crate::world::SimProcessState;
 use kafkarium_base::prng::Prng;
@@ -36,6 +37,14 @@ pub(super) fn choose_command(rng: &mut Prng, truth: &Truth) -> String {
 /// Runs a command on a copy. The history has one sample, from when the copy has settled.
 pub(super) fn run_on_copy(run: &SimRun, line: &str) -> RunHistory {
     let mut copy = copy_of(run);
+
+    // A preview is about one command, so the seed's operator must not move partitions meanwhile.
+    for client in copy.run_mut().world.clients.values_mut() {
+        if let SimClientRole::Operator(operator) = &mut client.role {
+            operator.stop();
+        }
+    }
+
     // The reply does not matter: a start without a controller times out, and has its effect.
     _ = copy.execute(parse_line(line).expect("the command is valid"));
 

@@ -85,7 +85,14 @@ impl Judge<'_> {
     pub(super) fn judge_nodes(&mut self, view: &ClusterView) {
         let period = self.just_now();
         for card in view.nodes() {
-            self.check("broker state", card.id, &card.state, self.was_in_state(period, card.id, &card.state));
+            // An attached console knows a broker that has never registered only as a voter, and shows it as one.
+            let is_voter_only = !self.tolerances.is_hosted && view.node_name(card.id).is_dedicated_controller;
+            let is_true = match card.state {
+                BrokerState::Running if is_voter_only => period.any(|truth| truth.runs(card.id)),
+                BrokerState::Unknown if is_voter_only => true,
+                _ => self.was_in_state(period, card.id, &card.state),
+            };
+            self.check("broker state", card.id, &card.state, is_true);
             if card.quorum == QuorumRoleView::Controller {
                 let leads_quorum = period.any(|truth| truth.node_is(card.id, |node| node.leads_quorum));
                 self.check("controller", card.id, card.quorum, leads_quorum);

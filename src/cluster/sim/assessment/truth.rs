@@ -573,7 +573,11 @@ impl Truth {
                     add(stored.partition, stored.start..=stored.start + stored.finished);
                 }
             }
-            positions.extend(reported);
+            for (id, position) in reported {
+                // A share partition that has appeared since the previous sample has passed earlier offsets meanwhile.
+                let earliest = if positions.contains_key(&id) { *position.start() } else { 0 };
+                positions.insert(id, earliest..=*position.end());
+            }
         }
 
         let owned = group.members.iter().flat_map(|member| &member.owns);

@@ -104,6 +104,12 @@ impl SimAdminClient {
         self.config.recreated.as_ref().is_some_and(|(name, _)| name == topic)
     }
 
+    /// Gives up its present command, and sends no other.
+    pub(crate) fn stop(&mut self) {
+        self.admin = None;
+        self.final_commands = Some(VecDeque::new());
+    }
+
     pub(super) fn is_done(&self) -> bool {
         self.final_commands.as_ref().is_some_and(VecDeque::is_empty)
     }

@@ -43,6 +43,15 @@ impl Change<'_> {
     }
 }
 
+/// Which cuts count as separating two voters.
+#[derive(Debug, Clone, Copy)]
+enum Separation {
+    /// They cannot replicate the metadata log.
+    OneDirection,
+    /// They receive nothing from each other. A leader that still receives fetches does not resign.
+    BothDirections,
+}
+
 /// The partitions of a prediction, by what happens to them. Each one is in at most one of the lists of harm.
 #[derive(Debug, Default)]
 struct AffectedPartitions {
@@ -67,31 +76,45 @@ fn hinders_controller(fault: &ActiveFault) -> bool {
 }
 
 impl Forecaster<'_> {
-    /// The voters that one voter reaches after a change, itself included. One whose state is unknown may run.
-    fn voters_reached_by(&self, voter: BrokerId, change: Change<'_>) -> usize {
-        let may_run = |node: &ObservedBroker| {
-            node.is_in_quorum() || matches!(node.state, BrokerState::Unknown | BrokerState::Starting)
-        };
-        let runs = |id: BrokerId| {
-            change.started.contains(&id) || (!change.down.contains(&id) && self.brokers.get(id).is_none_or(may_run))
-        };
-        let is_connected =
-            |id: BrokerId| id == voter || !(change.separates(voter, id) || self.faults.is_cut_between(voter, id));
+    /// Whether the process of a node may run, also if it serves no client now.
+    fn may_run(&self, id: BrokerId) -> bool {
+        let Some(node) = self.brokers.get(id) else { return true };
+        match node.state {
+            BrokerState::Unknown | BrokerState::Starting => true,
+            // A broker of Kafka answers no client until a controller has unfenced it.
+            BrokerState::Silent { .. } => self.controller.active().is_none(),
+            _ => node.is_in_quorum(),
+        }
+    }
 
+    /// The voters that one voter reaches after a change, itself included.
+    fn voters_reached_by(&self, voter: BrokerId, change: Change<'_>, separation: Separation) -> usize {
+        let runs = |id: BrokerId| change.started.contains(&id) || (!change.down.contains(&id) && self.may_run(id));
+        let is_cut = |link: Link| change.cut.contains(&link) || self.faults.is_cut(link);
+        let is_separated = |id: BrokerId| match separation {
+            Separation::OneDirection => is_cut((voter, id)) || is_cut((id, voter)),
+            Separation::BothDirections => is_cut((voter, id)) && is_cut((id, voter)),
+        };
+
+        let voters = self.brokers.voters(self.image).into_iter();
+        if runs(voter) { voters.filter(|id| runs(*id) && (*id == voter || !is_separated(*id))).count() } else { 0 }
+    }
+
+    /// The most voters that any voter reaches after a change; `None` if the voters are unknown.
+    fn most_voters_reached(&self, change: Change<'_>, separation: Separation) -> Option<usize> {
         let voters = self.brokers.voters(self.image);
-        if runs(voter) { voters.into_iter().filter(|id| runs(*id) && is_connected(*id)).count() } else { 0 }
+        voters.iter().map(|voter| self.voters_reached_by(*voter, change, separation)).max()
     }
 
     /// That the quorum has no majority after a change, if that is so.
     fn predict_quorum_loss(&self, change: Change<'_>) -> Option<PredictedOutcome> {
-        let voters = self.brokers.voters(self.image);
-        let connected = |change| voters.iter().map(|voter| self.voters_reached_by(*voter, change)).max();
-        let left = connected(change)?;
+        let voters = self.brokers.voters(self.image).len();
+        let left = self.most_voters_reached(change, Separation::BothDirections)?;
 
-        if left > voters.len() / 2 {
+        if left > voters / 2 {
             None
-        } else if connected(Change::default())? > voters.len() / 2 {
-            Some(PredictedOutcome::QuorumLost { left, voters: voters.len() })
+        } else if self.most_voters_reached(Change::default(), Separation::BothDirections)? > voters / 2 {
+            Some(PredictedOutcome::QuorumLost { left, voters })
         } else {
             Some(PredictedOutcome::QuorumMissing)
         }
@@ -120,13 +143,14 @@ impl Forecaster<'_> {
 
     /// Sorts the partitions by what the loss of brokers does to them, with or without a controller that reacts.
     fn affected_partitions(&self, down: &[BrokerId], has_quorum: bool) -> AffectedPartitions {
-        let stays = |id: &&BrokerId| !down.contains(id) && self.is_up(**id);
+        // A fenced broker may return to its ISRs under the next controller.
+        let stays = |id: &&BrokerId| !down.contains(id) && self.may_run(**id);
         let mut affected = AffectedPartitions::default();
 
         for partition in self.partitions.iter() {
             let state = &partition.state;
             let Some(leader) = partition.reachable_leader(self.liveness) else { continue };
-            if !state.isr.iter().any(|id| down.contains(id)) {
+            if !state.isr.iter().any(|id| down.contains(id)) || (has_quorum && state.is_reassigning()) {
                 continue;
             }
 
@@ -327,8 +351,10 @@ impl Forecaster<'_> {
         }
 
         let controller = self.controller.active()?;
-        if self.voters_reached_by(controller, change) <= self.brokers.voters(self.image).len() / 2 {
-            return Some(PredictedOutcome::ControllerMoves(controller));
+        let half = self.brokers.voters(self.image).len() / 2;
+        if self.voters_reached_by(controller, change, Separation::OneDirection) <= half {
+            let has_successor = self.most_voters_reached(change, Separation::OneDirection)? > half;
+            return has_successor.then_some(PredictedOutcome::ControllerMoves(controller));
         }
 
         // A broker stays unfenced as long as its heartbeats arrive.
