@@ -71,6 +71,8 @@ struct PolledHighWatermark {
     uncommitted_since_ms: Option<u64>,
     /// A later response has returned the same high watermark.
     is_stalled: bool,
+    /// The size of the ISR at the last response. A change of the ISR can end a stall.
+    isr_size: usize,
 }
 
 /// The state of an attached cluster, collected from the responses of its brokers.
@@ -302,7 +304,9 @@ impl PolledClusterState {
     }
 
     fn set_high_watermark(&mut self, now_ms: u64, leader: BrokerId, id: PartitionId, high_watermark: i64) {
-        let Some(leader_epoch) = self.image.partition(id).map(|state| state.leader_epoch) else { return };
+        let Some(state) = self.image.partition(id) else { return };
+        let leader_epoch = state.leader_epoch;
+        let isr_size = state.isr.len();
 
         // The leader has at least the records below the high watermark. It may have truncated the log that it had in an earlier epoch.
         let log = self.replica_log_mut(leader, id);
@@ -315,12 +319,14 @@ impl PolledClusterState {
             polled_ms: now_ms,
             uncommitted_since_ms: None,
             is_stalled: false,
+            isr_size,
         };
         let mark = self.high_watermarks.entry(id).or_insert(new);
         if (mark.leader_epoch, mark.high_watermark) != (leader_epoch, high_watermark) {
             *mark = new;
         }
         mark.polled_ms = now_ms;
+        mark.isr_size = isr_size;
         mark.is_stalled = mark.uncommitted_since_ms.is_some_and(|since_ms| since_ms < now_ms);
     }
 
@@ -516,6 +522,7 @@ impl PolledClusterState {
         let of_leader = state.leader.and_then(|leader| self.replica_logs.get(&leader)?.get(&id)?.log_start);
         let stalled = mark
             .filter(|mark| leads && mark.leader_epoch == state.leader_epoch && mark.is_stalled)
+            .filter(|mark| mark.isr_size == state.isr.len())
             .and_then(|mark| mark.uncommitted_since_ms);
         Some(ReplicaStateReport {
             partition: id,

@@ -474,11 +474,20 @@ impl Truth {
         }
     }
 
-    /// Adds the last records of the partitions that are deleted by the next sample.
+    /// Adds the last records of the partitions and replicas that are deleted by the next sample.
     pub(super) fn add_last_records(&mut self, next: &Truth, progress: &ProgressSinceSample) {
-        for (id, replicas) in self.replicas.iter_mut().filter(|(id, _)| !next.replicas.contains_key(id)) {
+        for (id, replicas) in &mut self.replicas {
             let Some(&end) = progress.appended_ends.get(id) else { continue };
-            replicas.values_mut().for_each(|replica| replica.peak_end = replica.peak_end.max(end));
+            let remaining = next.replicas.get(id);
+            for (broker, replica) in replicas {
+                if remaining.is_none_or(|remaining| !remaining.contains_key(broker)) {
+                    replica.peak_end = replica.peak_end.max(end);
+                }
+            }
+
+            if remaining.is_some() {
+                continue;
+            }
             if let Some((range, (_, last))) = self.high_watermarks.get_mut(id).zip(progress.high_watermarks.get(id)) {
                 *range = hull(range, &(*last..=*last));
             }

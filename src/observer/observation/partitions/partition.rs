@@ -377,6 +377,8 @@ impl ObservedPartition {
             return;
         };
 
+        self.replica_reports[index].undo_unpersisted_truncation(log_end);
+
         // A follower whose log has grown since its last report has fetched, so its log is a prefix of that leader's.
         // A former leader can also have written records of its own, unless it has handed over within the ISR.
         let report = &self.replica_reports[index];

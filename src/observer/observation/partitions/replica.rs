@@ -38,6 +38,17 @@ pub(crate) struct ObservedReplica {
     /// `None` for an empty log, in an attached cluster, and in older recordings.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "crate::once::option")]
     pub(crate) epochs: Option<LogEpochs>,
+    /// Its last truncation, until later records show that it has reached the disk.
+    #[serde(skip)]
+    unpersisted_truncation: Option<Arc<UnpersistedTruncation>>,
+}
+
+/// A truncation that is undone if the broker ends before it is on the disk.
+#[derive(Debug, PartialEq, Eq)]
+struct UnpersistedTruncation {
+    new_end: i64,
+    former_end: i64,
+    former_epochs: Option<LogEpochs>,
 }
 
 impl ObservedReplica {
@@ -49,6 +60,7 @@ impl ObservedReplica {
     ) -> ObservedReplica {
         let known = before.and_then(|before| before.epochs.clone()).filter(|known| **known == report.epochs);
         let new = || (!report.epochs.is_empty()).then(|| Arc::new(report.epochs.clone()));
+        let truncation = before.and_then(|before| before.unpersisted_truncation.clone());
         ObservedReplica {
             broker,
             role: report.role,
@@ -62,6 +74,7 @@ impl ObservedReplica {
             fetched_at_ms: 0,
             has_led_since: false,
             epochs: known.or_else(new),
+            unpersisted_truncation: truncation.filter(|truncation| report.persisted_end <= truncation.new_end),
         }
     }
 
@@ -80,6 +93,7 @@ impl ObservedReplica {
             fetched_at_ms: 0,
             has_led_since: false,
             epochs: None,
+            unpersisted_truncation: None,
         }
     }
 
@@ -129,9 +143,27 @@ impl ObservedReplica {
 
     /// Notes that it has truncated its log to match the leader's.
     pub(super) fn truncate(&mut self, log_end: i64) {
+        if log_end < self.log_end {
+            let truncation = UnpersistedTruncation {
+                new_end: log_end,
+                former_end: self.log_end,
+                former_epochs: self.epochs.clone(),
+            };
+            self.unpersisted_truncation = Some(Arc::new(truncation));
+        }
+
         self.has_led_since = false;
         self.log_end = self.log_end.min(log_end);
         self.persisted_end = self.persisted_end.min(log_end);
+    }
+
+    /// Takes back the last truncation if the store of the dead broker still ends where the log did before it.
+    pub(super) fn undo_unpersisted_truncation(&mut self, stored_end: i64) {
+        if let Some(truncation) = self.unpersisted_truncation.take_if(|truncation| truncation.former_end == stored_end)
+        {
+            self.log_end = stored_end;
+            self.epochs = truncation.former_epochs.clone();
+        }
     }
 
     /// Notes that it has become the leader, and that its epoch begins at `log_end`.
