@@ -1,4 +1,4 @@
-//! The console's viewer on a topic of a million records: the time to its first page, and its memory while it pages through all.
+//! The console's viewer on a topic of a million records: the time to its first page, and its memory while it pages.
 //! The aim is at most 300 ms, and level memory. `cargo bench --bench records`.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark has a clock")]
@@ -17,6 +17,8 @@ use std::time::{Duration, Instant};
 use terminal::PtyTerminal;
 
 const RECORDS: u64 = 1_000_000;
+const PAGED_RECORDS: u64 = 200_000;
+const PAGE_DOWN: &str = "\x1b[6~";
 const PARTITIONS: u64 = 6;
 const PORT: u16 = 31_860;
 const RUNS: usize = 5;
@@ -41,9 +43,12 @@ fn median_ms(measure: impl FnMut() -> Duration) -> u128 {
     times[RUNS / 2].as_millis()
 }
 
+fn selected_row(terminal: &PtyTerminal) -> Option<String> {
+    terminal.row_with("▍").map(|(_, row)| row)
+}
+
 fn selected_offset(terminal: &PtyTerminal) -> Option<u64> {
-    let (_, row) = terminal.row_with("▍")?;
-    row.split_whitespace().nth(2)?.replace(',', "").parse().ok()
+    selected_row(terminal)?.split_whitespace().nth(2)?.replace(',', "").parse().ok()
 }
 
 /// The time from the keys that choose a start until a record in a range of offsets is selected.
@@ -90,13 +95,15 @@ fn main() {
     let started = Instant::now();
     let mut memory = Vec::new();
     for quarter in 1..=4 {
-        while let Some(offset) = selected_offset(&terminal).filter(|offset| *offset < near_end * quarter / 4) {
-            let position = |terminal: &PtyTerminal| terminal.row_with(" of ").map(|(_, row)| row);
-            let before = position(&terminal);
-            terminal.keys("G");
-            terminal.wait_until("a page", |now| selected_offset(now) != Some(offset) || position(now) != before);
+        let goal = PAGED_RECORDS / PARTITIONS * quarter / 4;
+        while let before = selected_row(&terminal)
+            && selected_offset(&terminal).expect("a record is selected") < goal
+        {
+            terminal.keys(&PAGE_DOWN.repeat(20));
+            terminal.wait_until("a page", |now| selected_offset(now).is_some() && selected_row(now) != before);
         }
         memory.push(memory_mib(terminal.pid()));
     }
-    println!("memory after each quarter of the topic: {memory:?} MiB; paging took {} s", started.elapsed().as_secs());
+    let seconds = started.elapsed().as_secs();
+    println!("memory after each quarter of {PAGED_RECORDS} records: {memory:?} MiB; paging took {seconds} s");
 }

@@ -279,6 +279,10 @@ fn value_pitch(
     let values = input.topic.values.iter().filter(|((number, ..), _)| *number == partition.name.partition);
     let pitch = 3 + values.map(|(_, value)| width(&to_single_line(value))).max()?;
 
+    // If the values stopped fitting later in a script, the grown log would look shorter.
+    let planned = SceneScript::of(input.view, input.options).map_or(0, SceneScript::record_count);
+    let records = records.max(i64::try_from(planned / input.topic.partition_count as u64).unwrap_or(i64::MAX));
+
     let fits = records <= SCENE_VALUES_MAX.min(i64::from((columns.records.width + 1) / pitch));
     let is_stream = columns.records_per_cell > 1 || partition.records_per_s.is_some_and(|rate| rate > 2);
     (fits && !is_stream && !input.has_layer(SceneLayer::Offsets)).then_some(pitch)

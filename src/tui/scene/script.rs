@@ -46,6 +46,17 @@ impl<'a> SceneScript<'a> {
             || self.commands().any(|command| matches!(command, Command::Consume(_) | Command::Demo))
     }
 
+    /// How many records it writes to the topic; `u64::MAX` with a load that has no limit.
+    pub(super) fn record_count(self) -> u64 {
+        let counts = self.commands().map(|command| match command {
+            Command::Produce(ProduceOrStopCommand::Records(load)) if load.topic == self.topic => {
+                load.records.count.unwrap_or(if load.records.rate.is_some() { u64::MAX } else { 1 })
+            }
+            _ => 0,
+        });
+        counts.fold(0, u64::saturating_add)
+    }
+
     /// The highest total rate at which its loads write to the topic.
     pub(super) fn records_per_s(self) -> u64 {
         let mut loads = BTreeMap::new();

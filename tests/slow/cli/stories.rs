@@ -230,6 +230,22 @@ fn slides_have_captions_keep_their_scale_and_report_a_loss() {
 }
 
 #[test]
+fn a_log_has_no_values_if_they_would_not_fit_on_a_later_slide() {
+    for (later, has_values) in [(1, true), (9, false)] {
+        let home = tempfile::tempdir().expect("a folder");
+        let commands = format!(
+            "focus scene t\ntopic create t --assignment 2:3:1\nproduce t --value lamp\nscreenshot first.txt\nproduce t --count {later}"
+        );
+        fs::write(home.path().join("story.md"), script("seed: 1", &commands)).expect("written");
+        let (code, text) = run_with_stdin(home.path(), &["play", "story.md", "--picture", "--screenshots=slides"], "");
+        assert_eq!(code, Some(0), "{text}");
+
+        let slide = fs::read_to_string(home.path().join("slides/first.txt")).expect("a slide");
+        assert_eq!(slide.contains("lamp"), has_values, "{slide}");
+    }
+}
+
+#[test]
 fn a_suspended_leader_is_resumed_by_its_role() {
     for role in ["leader of t-0", "suspended"] {
         let commands = format!(

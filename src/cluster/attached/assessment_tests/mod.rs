@@ -11,7 +11,7 @@ use kafkarium_sim::run::{SimOptions, SimRun, SimRunReport};
 use kafkarium_tui::scene::scene_log_cells;
 
 /// Seeds on which the cluster's own console has made a false statement.
-const HOSTED_REGRESSION_SEEDS: [u64; 15] = [
+const HOSTED_REGRESSION_SEEDS: [u64; 16] = [
     2_026_123_484, // The next message shows a loss long after the link has healed.
     2_026_123_266, // A replica starts without metadata, so its leader epoch is unknown.
     4,             // A leader and a follower are suspended between two reports.
@@ -27,10 +27,11 @@ const HOSTED_REGRESSION_SEEDS: [u64; 15] = [
     7_100_148,     // A controller that still receives fetches over a one-way cut does not resign.
     7_100_207,     // A share group appears between two samples.
     7_100_253,     // A fenced broker returns to its ISRs under the next controller.
+    7_200_002,     // A broker dies before its truncation is on the disk.
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 20] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 22] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -51,6 +52,8 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 20] = [
     7_100_007, // A broker that has never registered is known only as a voter.
     7_100_029, // A voter runs, and answers no client while there is no controller.
     7_100_314, // A reassignment is cancelled while the console cannot list them.
+    7_200_192, // A replica is moved away between two samples.
+    7_200_232, // The ISR shrinks after the last response about a stall.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

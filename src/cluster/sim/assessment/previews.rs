@@ -29,7 +29,8 @@ pub(super) fn choose_command(rng: &mut Prng, truth: &Truth) -> String {
         2 => "elect preferred".to_owned(),
         3 if other != id => format!("link cut {id} {other}"),
         4 if other != id => format!("link cut {id} to {other}"),
-        5 if other != id => format!("kill {id} {other}"),
+        // The command is refused if one of its nodes is down.
+        5 if other != id && truth.nodes[&other].power != SimProcessState::Off => format!("kill {id} {other}"),
         _ => format!("kill {id}"),
     }
 }
