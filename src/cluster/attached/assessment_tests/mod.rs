@@ -31,7 +31,7 @@ const HOSTED_REGRESSION_SEEDS: [u64; 16] = [
 ];
 
 /// Seeds on which an attached console has made a false statement.
-const ATTACHED_REGRESSION_SEEDS: [u64; 22] = [
+const ATTACHED_REGRESSION_SEEDS: [u64; 23] = [
     13,        // The console reaches no broker.
     53,        // A new leader lacks the records of a stall.
     69,        // A dedicated controller runs, and does not fetch.
@@ -54,6 +54,7 @@ const ATTACHED_REGRESSION_SEEDS: [u64; 22] = [
     7_100_314, // A reassignment is cancelled while the console cannot list them.
     7_200_192, // A replica is moved away between two samples.
     7_200_232, // The ISR shrinks after the last response about a stall.
+    7_200_259, // A node of a previewed command is down, so that the command is refused.
 ];
 
 fn assess_attached(seed: u64) -> SimRunReport {

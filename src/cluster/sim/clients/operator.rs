@@ -105,6 +105,7 @@ impl SimAdminClient {
     }
 
     /// Gives up its present command, and sends no other.
+    #[cfg(not(target_family = "wasm"))]
     pub(crate) fn stop(&mut self) {
         self.admin = None;
         self.final_commands = Some(VecDeque::new());
