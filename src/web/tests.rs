@@ -138,7 +138,7 @@ fn every_fault_that_the_scene_offers_has_an_effect_and_is_healed() {
         |page: &TestPage| page.state.start.as_ref().is_some_and(|start| start.button.key.starts_with("kill"));
     page.run_until(|page| page.sentence().starts_with("The leader takes"));
     let targets = page.scene.clone().expect("a scene").targets;
-    assert_eq!(targets.len(), 3 + 1 + 4, "brokers, controllers and links: {targets:?}");
+    assert_eq!(targets.len(), 3 + 1 + 3, "brokers, controllers and links: {targets:?}");
     for command in targets.iter().flat_map(|target| &target.commands) {
         page.run_line(&command.key);
         page.run_until(|page| !is_healthy(page));

@@ -174,9 +174,8 @@ impl<K> DerefMut for ListState<K> {
 impl<K: Ord> ListState<K> {
     /// A list that starts sorted by a column.
     pub(crate) fn sorted_by(heading: &str, is_descending: bool) -> ListState<K> {
-        let mut list = ListState::default();
-        list.order = Some(ListOrder { heading: heading.to_owned(), is_descending });
-        list
+        let order = Some(ListOrder { heading: heading.to_owned(), is_descending });
+        ListState { cursor: ListCursor { order, ..ListCursor::default() }, ..ListState::default() }
     }
 
     pub(super) fn frozen_ranks(&self) -> Option<&BTreeMap<K, usize>> {

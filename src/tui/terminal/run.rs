@@ -602,5 +602,5 @@ fn copy_with_notice(text: &str) -> io::Result<Msg> {
 
 fn truncate_first_line(text: &str) -> String {
     let line = text.lines().next().unwrap_or_default();
-    crate::pen::truncate_end(&line, 60).into_owned()
+    crate::pen::truncate_end(line, 60).into_owned()
 }
