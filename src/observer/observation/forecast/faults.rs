@@ -150,6 +150,8 @@ impl Forecaster<'_> {
         for partition in self.partitions.iter() {
             let state = &partition.state;
             let Some(leader) = partition.reachable_leader(self.liveness) else { continue };
+
+            // While a controller can complete a reassignment, the replicas and the minimum ISR may still change.
             if !state.isr.iter().any(|id| down.contains(id)) || (has_quorum && state.is_reassigning()) {
                 continue;
             }
